@@ -1,11 +1,11 @@
 import type { VNode } from 'preact';
-import type { JobRow, QueueRow } from '../src/dashboard/protocol.ts';
+import type { JobDetail, JobRow, Jobs } from '../src/dashboard/protocol.ts';
 import { call } from './api.ts';
 import type { Change, Preview } from './change.tsx';
 import { BULK_MS_MAX, retryAll, retryOne } from './job-retries.tsx';
 import { Button } from './parts.tsx';
 import { clearQueue } from './queue-clear.tsx';
-import { type QueuePlace, Text } from './queue-parts.tsx';
+import { At, LATER_JOBS_STAY, type QueuePlace, readJob, Text } from './queue-parts.tsx';
 import { count } from './words.ts';
 
 const OF_JOB = {
@@ -48,9 +48,22 @@ function TheJob({ place, id }: { place: QueuePlace; id: string }): VNode {
   );
 }
 
+/** The list behind the dialog may be some seconds old. */
+function Present({ job: { state, waitsFor, step, timeline } }: { job: JobDetail }): VNode {
+  const last = timeline.findLast((row) => row.state === 'done' || row.state === 'unread');
+  return (
+    <p class="note">
+      State: {state}.{step !== null && [' In step: ', <Text of={step} />, '.']}
+      {waitsFor !== null && [' Waits for: ', <Text of={waitsFor} />, '.']}
+      {last && [` Latest ${last.kind}: `, <Text of={last.name} />, '.']}
+    </p>
+  );
+}
+
 async function remove(place: QueuePlace, id: string, type: keyof typeof OF_JOB): Promise<Change> {
   const [{ key, name }, [verb, effect]] = [place, OF_JOB[type]];
-  const { children = null, parent = null } = (await call('Job', { key, name, id })).job ?? {};
+  const job = await readJob(place, id);
+  const { children, parent, stamp } = job;
   const fields = (
     <fieldset class="stack options">
       <legend>Its children: {children}</legend>
@@ -63,14 +76,17 @@ async function remove(place: QueuePlace, id: string, type: keyof typeof OF_JOB):
   const preview = (field: (name: string) => string): Preview => {
     const withChildren = field('children') === 'on';
     const shown = (
-      <p>
-        <TheJob place={place} id={id} /> {effect}
-        {children !== null &&
-          ` Its pending children ${withChildren ? 'are cancelled too' : 'go on'}.`}
-        {parent !== null && type === 'cancel' && ' Its parent gets the error JOB_CANCELLED.'}
-      </p>
+      <>
+        <p>
+          <TheJob place={place} id={id} /> {effect}
+          {children !== null &&
+            ` Its pending children ${withChildren ? 'are cancelled too' : 'go on'}.`}
+          {parent !== null && type === 'cancel' && ' Its parent gets the error JOB_CANCELLED.'}
+        </p>
+        <Present job={job} />
+      </>
     );
-    const request = { type, key, name, id, withChildren };
+    const request = { type, key, name, id, stamp, withChildren };
     return {
       shown,
       apply: () => call('ChangeJob', request, withChildren ? BULK_MS_MAX : undefined),
@@ -82,18 +98,12 @@ async function remove(place: QueuePlace, id: string, type: keyof typeof OF_JOB):
 
 async function wake(place: QueuePlace, id: string): Promise<Change> {
   const { key, name } = place;
-  const { job } = await call('Job', { key, name, id });
-  const { timeline = [], waits = [], sleep: named = null } = job ?? {};
+  const { timeline, waits, sleep: named, stamp } = await readJob(place, id);
   const open = waits.flatMap((at) => timeline[at] ?? []);
-  const awaited = open.filter(({ kind, dueMs }) => kind !== 'event' && dueMs !== null);
-  const lost = timeline.filter(
-    ({ kind, state, isAwaited }) => kind === 'sleep' && state === 'waiting' && !isAwaited,
-  );
-  const timed = awaited.length > 0 ? awaited : lost;
-  // Without a name, the member ends the wait that the job itself names, perhaps a lost one.
-  const mayEndNone =
-    named === null && lost.length === 0 && timed.every(({ kind }) => kind === 'sleep');
-  const choices = [...(mayEndNone ? [null] : []), ...timed];
+  const timed = open.filter(({ kind, dueMs }) => kind !== 'event' && dueMs !== null);
+  // A sleep beside another wait may be a deadline or the loser of a race, so it is no default.
+  const isPlain = open.length === 1 && timed.some((row) => row.kind === 'step' || named !== null);
+  const choices = isPlain ? timed : [null, ...timed];
   const fields = (
     <fieldset class="stack options">
       <legend>The wait that ends now</legend>
@@ -104,7 +114,8 @@ async function wake(place: QueuePlace, id: string): Promise<Change> {
             <span>None: only run the handler</span>
           ) : (
             <span>
-              The {row.kind === 'sleep' ? 'sleep' : 'pause of the step'} <Text of={row.name} />
+              The {row.kind === 'sleep' ? 'sleep' : 'pause of the step'} <Text of={row.name} />, due{' '}
+              <At ms={row.dueMs} />
             </span>
           )}
         </label>
@@ -112,15 +123,25 @@ async function wake(place: QueuePlace, id: string): Promise<Change> {
     </fieldset>
   );
   const preview = (field: (name: string) => string): Preview => {
-    const sleep = choices[choices.length > 1 ? Number(field('wait')) : 0]?.name ?? null;
+    const row = choices[choices.length > 1 ? Number(field('wait')) : 0] ?? null;
+    const goesOn = row === null ? ' None of its waits ends.' : ' Its other waits go on.';
     const shown = (
-      <p>
-        <TheJob place={place} id={id} /> runs now.
-        {sleep !== null && [' Its wait ', <Text of={sleep} />, ' ends.']}
-        {open.length > timed.length && ' Its wait for an event or a child goes on.'}
-      </p>
+      <>
+        <p>
+          <TheJob place={place} id={id} /> becomes due now.
+          {row !== null && [' Its wait ', <Text of={row.name} />, ' ends.']}
+          {open.some((other) => other !== row) && goesOn}
+        </p>
+        {row?.kind === 'sleep' && !isPlain && (
+          <p class="alert warning">
+            This sleep would end <At ms={row.dueMs} />. If it is a deadline, the job acts as if that
+            had passed, even if the sleep has lost its race.
+          </p>
+        )}
+      </>
     );
-    return { shown, apply: () => call('ChangeJob', { type: 'promote', key, name, id, sleep }) };
+    const request = { type: 'promote', key, name, id, stamp, sleep: row?.name ?? null } as const;
+    return { shown, apply: () => call('ChangeJob', request) };
   };
   return {
     title: 'Wake a job',
@@ -132,7 +153,7 @@ async function wake(place: QueuePlace, id: string): Promise<Change> {
 
 async function send(place: QueuePlace, id: string): Promise<Change> {
   const { key, name } = place;
-  const { events = [] } = (await call('Job', { key, name, id })).job ?? {};
+  const { events, stamp } = await readJob(place, id);
   const fields = (
     <>
       <label>
@@ -150,7 +171,9 @@ async function send(place: QueuePlace, id: string): Promise<Change> {
     </>
   );
   const preview = (field: (name: string) => string): Preview => {
-    const [event, data] = [field('event'), field('data')];
+    const [typed, data] = [field('event'), field('data')];
+    const event = events.includes(typed) ? typed : typed.trim();
+    if (event === '') throw new Error('give the name of the event');
     try {
       JSON.parse(data);
     } catch (cause) {
@@ -170,12 +193,14 @@ async function send(place: QueuePlace, id: string): Promise<Change> {
         )}
       </>
     );
-    return { shown, apply: () => call('ChangeJob', { type: 'send', key, name, id, event, data }) };
+    const request = { type: 'send', key, name, id, stamp, event, data } as const;
+    return { shown, apply: () => call('ChangeJob', request) };
   };
   return { title: 'Send an event', fields, preview };
 }
 
-export function QueueButtons({ place, begin, queue }: Editor & { queue: QueueRow }): VNode {
+export function QueueButtons(props: Editor & Pick<Jobs, 'queue' | 'revision'>): VNode {
+  const { place, begin, queue, revision } = props;
   const { key, name, state, id } = place;
   const filter = place.filter || null;
   const which = filter === null ? 'all' : 'these';
@@ -186,7 +211,7 @@ export function QueueButtons({ place, begin, queue }: Editor & { queue: QueueRow
   const texts = {
     pause: ['Pause', 'starts no more jobs. Running jobs finish, and new ones wait.'],
     resume: ['Resume', 'starts jobs again.'],
-    discardAll: [`Discard ${which}`, `deletes ${failed}, with their data.`],
+    discardAll: [`Discard ${which}`, `deletes ${failed}, with their data. ${LATER_JOBS_STAY}`],
   } as const;
   const button = (type: keyof typeof texts): VNode => {
     const [title, effect] = texts[type];
@@ -196,7 +221,7 @@ export function QueueButtons({ place, begin, queue }: Editor & { queue: QueueRow
         {type === 'pause' && queue.schedules > 0 && ' Its schedules go on adding jobs.'}
       </p>
     );
-    const request = { type, key, name, filter: type === 'discardAll' ? filter : null };
+    const request = { type, key, name, revision, filter: type === 'discardAll' ? filter : null };
     const preview = () => ({ shown, apply: () => call('ChangeQueue', request, BULK_MS_MAX) });
     return <Button onClick={() => begin(() => ({ title, preview }))}>{title}</Button>;
   };
@@ -205,7 +230,7 @@ export function QueueButtons({ place, begin, queue }: Editor & { queue: QueueRow
     <div class="tools">
       {showsFailed && <Button onClick={() => begin(() => retryAll(place))}>Retry {which}</Button>}
       {showsFailed && button('discardAll')}
-      {id === '' && <Button onClick={() => begin(() => clearQueue(place, queue))}>Clear</Button>}
+      {id === '' && <Button onClick={() => begin(() => clearQueue(place, props))}>Clear</Button>}
       {button(queue.isPaused ? 'resume' : 'pause')}
     </div>
   );

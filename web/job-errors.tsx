@@ -26,7 +26,7 @@ export function JobErrors({ place, round }: { place: QueuePlace; round: number }
     ['Last failed', ({ lastMs }) => <At ms={lastMs} />, 'figure'],
   ];
   const search = (event: Event): void =>
-    location.assign(addressOf({ ...place, filter: fieldsOf(event)('part') }));
+    location.assign(addressOf({ ...place, filter: fieldsOf(event)('part').trim() }));
   const form = (
     <form onSubmit={search}>
       <input

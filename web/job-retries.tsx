@@ -2,7 +2,7 @@ import type { VNode } from 'preact';
 import type { Done, RetryPreview } from '../src/dashboard/protocol.ts';
 import { call } from './api.ts';
 import type { Change, Preview } from './change.tsx';
-import { type QueuePlace, Text } from './queue-parts.tsx';
+import { type QueuePlace, readJob, Text } from './queue-parts.tsx';
 import { count, jobCount } from './words.ts';
 
 /* The dialogs of a retry. They ask where to resume if a handler may have acted on a failure. */
@@ -15,7 +15,9 @@ interface Choice {
   readonly isForced: boolean;
 }
 
-export async function retryOne({ key, name }: QueuePlace, id: string): Promise<Change> {
+export async function retryOne(place: QueuePlace, id: string): Promise<Change> {
+  const { key, name } = place;
+  const { stamp } = await readJob(place, id);
   const plan = await call('PlanRetry', { key, name, id, filter: null });
   return retryChange('Retry a job', plan, {
     subject: (
@@ -24,7 +26,7 @@ export async function retryOne({ key, name }: QueuePlace, id: string): Promise<C
       </>
     ),
     apply: ({ step, isForced }) =>
-      call('ChangeJob', { type: isForced ? 'forceRetry' : 'retry', key, name, id, step }),
+      call('ChangeJob', { type: isForced ? 'forceRetry' : 'retry', key, name, id, stamp, step }),
   });
 }
 
@@ -40,7 +42,11 @@ export async function retryAll(place: QueuePlace): Promise<Change> {
     ),
     apply({ step, isForced }) {
       const type = isForced ? 'forceRetryAll' : 'retryAll';
-      return call('ChangeQueue', { type, key, name, step, filter }, BULK_MS_MAX);
+      return call(
+        'ChangeQueue',
+        { type, key, name, revision: plan.revision, step, filter },
+        BULK_MS_MAX,
+      );
     },
   });
 }

@@ -27,6 +27,7 @@ import {
   Condition,
   ENDED,
   hasEnded,
+  isEmpty,
   JobAnchor,
   jobsIn,
   type QueuePlace,
@@ -56,7 +57,7 @@ export function Jobs({ place }: { place: QueuePlace }): VNode {
   // The counts stay in place while another state loads.
   const last = useRef<Page | undefined>(undefined);
   if (value || error) last.current = value;
-  const { queue, mayWrite, points = [], schedules = [] } = last.current ?? {};
+  const { queue, revision = 0, mayWrite, points = [], schedules = [] } = last.current ?? {};
   const editor = isEditing && mayWrite ? { place, begin } : null;
   const buttons =
     editor && ((job: JobRow) => <JobButtons {...editor} job={job} mayAwait={id !== ''} />);
@@ -77,7 +78,12 @@ export function Jobs({ place }: { place: QueuePlace }): VNode {
   return (
     <>
       <Head place={place} queue={queue}>
-        {queue && (editor ? <QueueButtons {...editor} queue={queue} /> : <small>{hint}</small>)}
+        {queue &&
+          (editor ? (
+            <QueueButtons {...editor} queue={queue} revision={revision} />
+          ) : (
+            <small>{hint}</small>
+          ))}
       </Head>
       <Alert text={error ?? opening.error} />
       {id === '' && queue?.deadlock && <DeadlockCard place={place} waits={queue.deadlock} />}
@@ -94,7 +100,7 @@ export function Jobs({ place }: { place: QueuePlace }): VNode {
             columns={columns}
             rows={value?.rows}
             idOf={(job) => job.id}
-            empty={`No ${jobsIn(state)}${isOnlyPage ? '' : ' on this page'}.`}
+            empty={`No ${jobsIn(state)}${filter === null ? '' : ' with this error'}${isOnlyPage ? '' : ' on this page'}.`}
           />
           <div class="tools">
             {pages.length > 0 && <Button onClick={() => turn(pages.slice(0, -1))}>Previous</Button>}
@@ -149,7 +155,7 @@ function Head(props: {
   const { place, queue } = props;
   const { key, name } = place;
   const find = (event: Event): void =>
-    location.assign(addressOf({ ...place, id: fieldsOf(event)('job') }));
+    location.assign(addressOf({ ...place, id: fieldsOf(event)('job').trim() }));
   const title = (
     <span class="path">
       <a href={addressOf({})}>All queues</a> / {key && <Name of={key} />} <Text of={name} />
@@ -165,6 +171,9 @@ function Head(props: {
             {queue.due > 0 && ` · Delayed or scheduled, but due now: ${count(queue.due)}`}
           </small>
         </div>
+      )}
+      {queue && isEmpty(queue) && (
+        <p>This queue has no jobs and no workers. Check its name and namespace.</p>
       )}
       {queue?.missingHandler && (
         <p>
@@ -217,10 +226,15 @@ function columnsOf(place: QueuePlace, rows: readonly JobRow[]): Column<JobRow>[]
     ['id', 'Job', link],
     ['name', 'Name', ({ name }) => <Short of={name} />],
     ['group', 'Group', ({ group }) => <Short of={group} />],
-    ['value', place.state === 'done' ? 'Result' : 'Data', ({ value }) => <Text of={value} />],
-    ['error', 'Last error', ({ error }) => <Text of={error} />],
+    [
+      'value',
+      place.state === 'done' ? 'Result' : 'Data',
+      ({ value }) => <Text of={value} />,
+      'text',
+    ],
+    ['error', 'Last error', ({ error }) => <Text of={error} />, 'text'],
     ['errorMs', 'Error at', ({ errorMs }) => <At ms={errorMs ?? null} />, 'figure'],
-    ['waitsFor', 'Waits for', ({ waitsFor }) => <Waits of={waitsFor} />],
+    ['waitsFor', 'Waits for', ({ waitsFor }) => <Waits of={waitsFor} />, 'text'],
     ['children', 'Children', ({ children }) => children ?? '–'],
     ['step', 'In step', ({ step }) => <Short of={step} />],
     ['runningMs', 'Run began', ({ runningMs }) => <At ms={runningMs} />, 'figure'],

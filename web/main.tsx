@@ -134,7 +134,7 @@ function Login(): VNode {
   const { run, error } = useAction();
   const submit = (event: Event): void => {
     const field = fieldsOf(event);
-    run(() => logIn(field('user'), field('password')));
+    run(() => logIn(field('user').trim(), field('password')));
   };
   return (
     <main class="login">

@@ -175,7 +175,7 @@ function addMember({ members, membersHash, self }: Cluster, old: MemberRow | nul
       </>
     ),
     preview(field) {
-      const [name, peerUrl] = [field('name'), field('url')];
+      const [name, peerUrl] = [field('name').trim(), field('url').trim()];
       const flags = {
         name,
         join,

@@ -150,8 +150,11 @@ export function KeyLink({ of }: { of: Base64 }): VNode {
 export type Column<Row> = readonly [
   title: string,
   cell: (row: Row) => ComponentChildren,
-  kind?: 'figure',
+  /** A `text` may be long, and gets a line of its own if the table has many columns. */
+  kind?: 'figure' | 'text',
 ];
+
+const PLAIN_COLUMNS_MAX = 6;
 
 /** On a narrow screen, each row becomes a list of labelled cells. */
 export function Table<Row>(props: {
@@ -163,8 +166,14 @@ export function Table<Row>(props: {
 }): VNode {
   const { columns, rows } = props;
   if (!rows?.length) return <p class="empty">{rows === undefined ? 'Loading…' : props.empty}</p>;
+  const isCrowded =
+    columns.length > PLAIN_COLUMNS_MAX && columns.some(([, , kind]) => kind === 'text');
+  const tracks = columns.filter(([, , kind]) => kind !== 'text').length;
   return (
-    <table aria-label={props.label}>
+    <table
+      aria-label={props.label}
+      {...(isCrowded && { class: 'crowded', style: { '--tracks': tracks } })}
+    >
       <thead>
         <tr>
           {columns.map(([title, , kind]) => (
@@ -197,7 +206,7 @@ export function Search(props: { label: string; onPrefix: (prefix: Base64) => voi
   const { run, error } = useAction();
   useEffect(() => () => clearTimeout(timer), [timer]);
   const report = (text: string): void =>
-    run(async () => props.onPrefix(toBase64(parseEscaped(text))));
+    run(async () => props.onPrefix(toBase64(parseEscaped(text.trim()))));
   return (
     <div class="search">
       <input

@@ -1,14 +1,17 @@
-import type { QueueRow } from '../src/dashboard/protocol.ts';
+import type { Jobs } from '../src/dashboard/protocol.ts';
 import { call } from './api.ts';
 import type { Change, Preview } from './change.tsx';
 import { BULK_MS_MAX } from './job-retries.tsx';
-import { jobsIn, type QueuePlace, STATES, Text } from './queue-parts.tsx';
+import { jobsIn, LATER_JOBS_STAY, type QueuePlace, STATES, Text } from './queue-parts.tsx';
 import { jobCount } from './words.ts';
 
 const CLEARED = ['ready', 'waiting', 'delayed', 'failed', 'done'] as const;
 
 /** The dialog that deletes all jobs in some states. */
-export function clearQueue({ key, name, state: shownState }: QueuePlace, queue: QueueRow): Change {
+export function clearQueue(
+  { key, name, state: shownState }: QueuePlace,
+  { queue, revision }: Pick<Jobs, 'queue' | 'revision'>,
+): Change {
   const hasEnded = (state: string): boolean => state === 'failed' || state === 'done';
   const fields = (
     <fieldset class="stack options">
@@ -36,7 +39,8 @@ export function clearQueue({ key, name, state: shownState }: QueuePlace, queue: 
         <p>
           The queue <Text of={name} /> deletes its{' '}
           {new Intl.ListFormat('en').format(states.map(jobsIn))} with their data, at present{' '}
-          {jobCount(jobs)}. Running jobs, schedules and children in other queues stay.
+          {jobCount(jobs)}. Running jobs, schedules and children in other queues stay.{' '}
+          {LATER_JOBS_STAY}
         </p>
         {states.includes('delayed') && (
           <p class="alert warning">
@@ -54,7 +58,8 @@ export function clearQueue({ key, name, state: shownState }: QueuePlace, queue: 
     const chosen = Object.fromEntries(states.map((state) => [state, true]));
     return {
       shown,
-      apply: () => call('ChangeQueue', { ...chosen, type: 'clear', key, name }, BULK_MS_MAX),
+      apply: () =>
+        call('ChangeQueue', { ...chosen, type: 'clear', key, name, revision }, BULK_MS_MAX),
     };
   };
   return { title: 'Clear the queue', fields, preview, refusal: 'Leave it' };

@@ -1,6 +1,14 @@
 import type { VNode } from 'preact';
 import { useContext, useEffect, useState } from 'preact/hooks';
-import type { Base64, JobLink, JobRow, JobState, QueueRow } from '../src/dashboard/protocol.ts';
+import type {
+  Base64,
+  JobDetail,
+  JobLink,
+  JobRow,
+  JobState,
+  QueueRow,
+} from '../src/dashboard/protocol.ts';
+import { call } from './api.ts';
 import { Literal, Visit, When } from './parts.tsx';
 import { troublesOf } from './queue-findings.ts';
 import { count, duration, sentence, time } from './words.ts';
@@ -87,6 +95,15 @@ export function addressOf(place: Partial<QueuePlace>): string {
   return `#queues:${new URLSearchParams(Object.entries(place).filter(([, text]) => text))}`;
 }
 
+export const LATER_JOBS_STAY = 'Jobs that have arrived or changed since this count are left.';
+
+/** The job for a preview. @throws Error if it has ended since the page showed it. */
+export async function readJob({ key, name }: QueuePlace, id: string): Promise<JobDetail> {
+  const { job } = await call('Job', { key, name, id });
+  if (job === null || hasEnded(job.state)) throw new Error('the job has ended meanwhile');
+  return job;
+}
+
 /**
  * Loads again and again, and at once if `round` changes. An earlier `id` is never shown, and null
  * loads nothing.
@@ -150,6 +167,13 @@ export function At({ ms, as = 'age' }: { ms: number | null; as?: 'age' | 'full' 
 
 const CRITICAL = new Set(['failed jobs', 'deadlock']);
 
+/** A queue exists only through its keys, so a mistyped name looks like this too. */
+export function isEmpty(queue: QueueRow): boolean {
+  return ([...COUNTED, 'done', 'workers', 'schedules'] as const).every(
+    (field) => queue[field] === 0,
+  );
+}
+
 export function Condition({ of }: { of: QueueRow }): VNode {
   const { isPaused, blockage } = of;
   const troubles = troublesOf(of);
@@ -162,7 +186,10 @@ export function Condition({ of }: { of: QueueRow }): VNode {
           {trouble}
         </span>
       ))}
-      {!isPaused && !blockage && troubles.length === 0 && <span class="badge well">well</span>}
+      {!isPaused &&
+        !blockage &&
+        troubles.length === 0 &&
+        (isEmpty(of) ? <span class="badge">empty</span> : <span class="badge well">well</span>)}
     </span>
   );
 }

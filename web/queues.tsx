@@ -53,7 +53,7 @@ function Overview(props: { namespace: Base64; all: All }): VNode {
               type="search"
               aria-label="Part of a name"
               placeholder="Part of a name"
-              onInput={(event) => setPart(event.currentTarget.value)}
+              onInput={(event) => setPart(event.currentTarget.value.trim())}
             />
           </div>
           <Search label="Namespace" onPrefix={onPrefix} />
@@ -66,7 +66,11 @@ function Overview(props: { namespace: Base64; all: All }): VNode {
         columns={columnsOf(value?.rows ?? [], key)}
         rows={showsAll ? rows : rows?.slice(0, SHOWN_QUEUES)}
         idOf={(row) => `${row.key}:${row.name}`}
-        empty="No queue has jobs or workers."
+        empty={
+          value?.rows.length
+            ? `No queue has "${part}" in its name.`
+            : `No queue ${key === '' ? '' : 'in this namespace '}has jobs or workers.`
+        }
       />
       {!showsAll && rows && rows.length > SHOWN_QUEUES && (
         <Button onClick={() => showAll(true)}>Show all {count(rows.length)} queues</Button>

@@ -45,9 +45,11 @@ export interface Calls {
     key: Base64;
     name: string;
     id: string;
+    /** `JobDetail.stamp` of the preview. */
+    stamp: string;
     /** The `from` of a retry. */
     step?: string | null;
-    /** The sleep or pause that `promote` ends. */
+    /** The sleep or pause that `promote` ends. Without one, it ends none. */
     sleep?: string | null;
     /** For `cancel`. */
     withChildren?: boolean;
@@ -60,6 +62,8 @@ export interface Calls {
       type: 'pause' | 'resume' | 'retryAll' | 'forceRetryAll' | 'discardAll' | 'clear';
       key: Base64;
       name: string;
+      /** The revision of the preview. Jobs that have arrived or changed since then stay. */
+      revision: number;
       step?: string | null;
       filter?: ErrorFilter;
     } & ClearedStates,
@@ -180,6 +184,7 @@ export interface Failures extends Coverage {
 
 /** See `RetryForecast`. */
 export interface RetryPreview extends Coverage {
+  readonly revision: number;
   readonly jobs: number;
   readonly outdated: number;
   readonly parent: number;
@@ -203,6 +208,8 @@ export interface JobLink {
 
 export interface Jobs extends Rows<JobRow> {
   readonly queue: QueueRow;
+  /** The counts of `queue` were read after it. */
+  readonly revision: number;
   /** The oldest first. */
   readonly points: readonly BacklogPoint[];
   /** The first ones by their next time. */
@@ -269,6 +276,8 @@ export interface TimelineRow {
 }
 
 export interface JobDetail extends JobRow {
+  /** It changes if the job goes on, gets an event or is replaced. */
+  readonly stamp: string;
   /** JSON of the data, which a done job has only if its history is kept. */
   readonly data: string | null;
   readonly timeline: readonly TimelineRow[];

@@ -49,6 +49,7 @@ export {
 } from './admin/listing.ts';
 export { isNewestCursor } from './admin/newest.ts';
 export { type ParentProgress, progressText, withProgress } from './admin/parent-progress.ts';
+export { ifStamped, previewRevision, stampJob, unchangedSince } from './admin/previews.ts';
 export {
   countDone,
   NOT_SENT,

@@ -236,7 +236,9 @@ test('what does it wait for, and can I send the lost webhook?', async () => {
   await sees(visitor.labelled('Waits'), /^event approved No timeout sleep deadline Ends in 24 h/);
   await visitor.inspect('call-waits', 'light', 'narrow');
   await visitor.press('Wake a');
-  await sees(visitor.dialog, 'Its wait deadline ends. Its wait for an event or a child goes on.');
+  await visitor.dialog.getByLabel('The sleep deadline').check();
+  await visitor.press('Preview');
+  await sees(visitor.dialog, /deadline ends. Its other waits go on. This sleep would end in 24 h/);
   await visitor.press('Leave it', 'Send event a');
   await visitor.dialog.getByLabel('Data').fill('{by');
   await visitor.press('Preview');
@@ -256,7 +258,9 @@ test('can I wake the job? Afterwards it waits for nothing', async () => {
   const working = approvals.work(approve, { leaseTtlMs: 60_000, signal: stop.signal });
   try {
     await sees(visitor.main, /Waits for sleep cool-off Ends in (48 h|2 days) sleep deadline/);
-    await visitor.press('Wake a', 'Preview');
+    await visitor.press('Wake a');
+    await visitor.dialog.getByLabel('The sleep cool-off').check();
+    await visitor.press('Preview');
     await sees(visitor.dialog, 'Its wait cool-off ends');
     await visitor.apply('due now');
     expect(await approvals.result('a')).toEqual({ by: '<i>ann</i>' });
@@ -266,6 +270,86 @@ test('can I wake the job? Afterwards it waits for nothing', async () => {
   }
   await sees(visitor.labelled('Timeline'), 'deadline unfinished');
   expect(await visitor.main.innerText()).not.toMatch(/Waits for|Ends in/);
+});
+
+/** Its payment wins against a deadline, whose branch would still expire the order. */
+const sell: JobHandler = async ({ id }, run) => {
+  const late = () =>
+    run.sleep('deadline', 7 * 24 * HOUR_MS).then(() => run.step('expire', () => 1));
+  const paid = run.waitFor('paid');
+  await (id === 'race' ? race(run, 'pay', { paid, late }) : Promise.race([paid, late()]));
+  await run.waitFor('shipped');
+};
+
+test('does Wake expire a paid order? It ends no sleep that has lost its race', async () => {
+  const sales = queue(shop, 'sales');
+  for (const id of ['race', 'promise']) await sales.add(null, { id });
+  await workUntil(sales, sell, { delayed: 2 });
+  for (const id of ['race', 'promise']) await sales.send(id, 'paid');
+  const stop = new AbortController();
+  const working = sales.work(sell, { concurrency: 2, leaseTtlMs: 60_000, signal: stop.signal });
+  try {
+    for (const id of ['race', 'promise']) {
+      await expect.poll(async () => (await sales.inspect(id))?.waitsFor).toEqual(['shipped']);
+      const runs = (await sales.inspect(id))?.runs ?? 0;
+      await open({ name: 'sales', id });
+      await visitor.press(`Wake ${id}`, ...(id === 'race' ? [] : ['Preview']));
+      await sees(visitor.dialog, 'becomes due now. None of its waits ends.');
+      await visitor.apply('due now');
+      await expect
+        .poll(() => sales.inspect(id))
+        .toMatchObject({ state: 'delayed', runs: runs + 1 });
+      const { timeline = [] } = (await sales.inspect(id)) ?? {};
+      expect(timeline.find(({ name }) => name === 'deadline')?.state).toBe('waiting');
+    }
+  } finally {
+    stop.abort();
+    await working;
+  }
+});
+
+test('does Cancel delete a job that was paid or replaced after its preview? No', async () => {
+  const sales = queue(shop, 'sales');
+  const isRefusedAfter = async (id: string, change: () => Promise<unknown>): Promise<void> => {
+    await open({ name: 'sales', id });
+    await visitor.press(`Cancel ${id}`);
+    await sees(visitor.dialog, 'State: delayed.');
+    await change();
+    await visitor.apply('The preview is outdated');
+    expect(await sales.status(id)).toMatchObject({ state: 'pending' });
+  };
+  await isRefusedAfter('race', () => sales.send('race', 'shipped'));
+  const options = { deduplication: { id: 'cart', replace: true }, delayMs: HOUR_MS };
+  const { id } = await sales.add(1, options);
+  await isRefusedAfter(id, () => sales.add(2, options));
+  await visitor.press(`Cancel ${id}`);
+  await visitor.apply('The job is cancelled.');
+  await sales.clear(['delayed', 'ready']);
+});
+
+test('did I mistype? The page says that nothing matches, and ignores pasted spaces', async () => {
+  await visitor.follow('Queues');
+  await visitor.labelled('Part of a name').fill('paymnets');
+  await sees(visitor.main, 'No queue has "paymnets" in its name.');
+  await visitor.labelled('Part of a name').fill(' payments ');
+  await visitor.labelled('Queues').getByRole('link', { name: 'payments', exact: true }).click();
+  await visitor.labelled('Job id').fill(' a ');
+  await visitor.labelled('Job id').press('Enter');
+  await sees(visitor.main, 'State delayed');
+  await open({ name: 'paymnets' });
+  await sees(visitor.main, /paymnets .* empty .* Check its name and namespace/);
+});
+
+test('can I read a full list on a small laptop? Long texts get their own line', async () => {
+  await visitor.page.getByLabel('Show values').check();
+  await visitor.page.setViewportSize({ width: 900, height: 640 });
+  await open({ name: 'payments', state: 'delayed' });
+  for (const title of ['Data', 'Last error']) {
+    const box = await visitor.page.locator(`td[data-title="${title}"]`).boundingBox();
+    expect(box?.width).toBeGreaterThan(800);
+  }
+  await visitor.inspect('call-laptop', 'light', 'narrow');
+  await visitor.page.getByLabel('Show values').uncheck();
 });
 
 test('a parent links its child, and the child shows the step in which it hangs', async () => {

@@ -1,4 +1,11 @@
-import { CLEARED_STATES, type ClearedState } from '../../jobs/index.ts';
+import {
+  CLEARED_STATES,
+  type ClearedState,
+  clearJobs,
+  Keys,
+  previewRevision,
+  unchangedSince,
+} from '../../jobs/index.ts';
 import { suggest } from '../../lib/index.ts';
 import { print } from '../client-command.ts';
 import { confirm } from '../confirm.ts';
@@ -23,7 +30,9 @@ export async function clearQueue(
 ): Promise<void> {
   const { name, flags, host } = call;
   const states = words.length === 0 ? PENDING : [...new Set(words.map(stateOf))];
-  const cleared = await inQueue(call, async (jobs, calls) => {
+  const cleared = await inQueue(call, async (jobs, calls, clerk) => {
+    const keys = new Keys(name);
+    const revision = await previewRevision(clerk, keys, calls);
     const counts = await jobs.counts({ ...calls, withDone: states.some((at) => at === 'done') });
     const chosen = flags.yes ? states : states.filter((state) => counts[state] !== 0);
     if (!flags.yes && chosen.length > 0) {
@@ -36,7 +45,9 @@ export async function clearQueue(
       if (!(await confirm(`Careful: ${risk}. ${rest} Go on?`, host)))
         throw new CliError(EXIT.failed, 'nothing was changed');
     }
-    return chosen.length === 0 ? 0 : await jobs.clear(states, calls).catch(inDoubt);
+    if (chosen.length === 0) return 0;
+    const store = flags.yes ? clerk : unchangedSince(clerk, keys, revision);
+    return await clearJobs(store, keys, states, calls).catch(inDoubt);
   });
   await print(flags, host, { text: `${counted(cleared, 'job')} cleared\n`, value: { cleared } });
 }

@@ -9,7 +9,7 @@ import {
   shipOrder,
   workUntil,
 } from '../../jobs/testing/troubled-jobs.ts';
-import { queue } from '../../recipes/index.ts';
+import { type JobHandler, queue } from '../../recipes/index.ts';
 import { openCluster } from '../data/testing/cluster.ts';
 import { TestHost } from '../testing/host.ts';
 
@@ -148,6 +148,21 @@ slow('jobs are promoted and cancelled, and a queue is paused', async () => {
   expect((await quorate('queue')).out).toMatch(/s +no worker\n/);
 });
 
+slow('wake ends a lone sleep, but one beside another wait only by its name', async () => {
+  const { clerk, quorate } = await openCluster();
+  const jobs = queue(clerk, 'q');
+  for (const id of ['lone', 'order']) await jobs.add(1, { id });
+  const handler: JobHandler = ({ id }, { sleep, waitFor }) =>
+    Promise.race([sleep('deadline', 3_600_000), ...(id === 'lone' ? [] : [waitFor('paid')])]);
+  await workUntil(jobs, handler, { delayed: 2 });
+  expect(await quorate('queue wake q lone order')).toMatchObject({
+    code: 1,
+    err: expect.stringMatching(/order has several open waits.* --sleep with its name: deadline/),
+  });
+  expect(await jobs.counts()).toMatchObject({ ready: 1, delayed: 1 });
+  expect((await quorate('queue wake q order --sleep deadline')).out).toBe('1 job promoted\n');
+});
+
 slow('a misspelt name gets a hint, and pauses nothing', async () => {
   const { clerk, quorate } = await openCluster();
   await queue(clerk, 'payments').add(1);
@@ -155,6 +170,7 @@ slow('a misspelt name gets a hint, and pauses nothing', async () => {
   for (const command of ['list', 'failed', 'retry --all', 'resume']) {
     expect(await quorate(`queue ${command} paymnets`)).toMatchObject({ code: 0, err });
   }
+  expect((await quorate('queue list paymnets')).out).toMatch(/ empty\n$/);
   expect(await quorate('queue pause paymnets')).toMatchObject({ code: 1, err });
   expect((await quorate('queue pause paymnets --force')).out).toBe('paymnets is paused\n');
   expect((await quorate('queue jobs payments active')).err).toContain("did you mean 'running'?");

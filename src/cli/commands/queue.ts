@@ -17,6 +17,7 @@ import {
   type Queue,
   queue,
   queueNames,
+  type RescheduleOptions,
   type RetryOptions,
   type RetryReport,
   reportOn,
@@ -132,12 +133,15 @@ async function listQueues(names: string[], flags: Flags, host: Host): Promise<vo
   const seconds = positiveFlag('--trend', flags.trend);
   if (seconds !== null && seconds > TREND_SECONDS_MAX)
     throw usageError(`--trend: at most ${TREND_SECONDS_MAX} seconds`);
+  const unknown = new Set<string>();
   const queues = await inNamespace(flags, host, async (clerk, calls) => {
     const rows: ListedQueue[] = [];
     for (const name of names) {
       // This refuses a name that no queue can have.
       queue(clerk, name);
-      noteDoubt(host, await doubtAbout(clerk, name, calls));
+      const doubt = await doubtAbout(clerk, name, calls);
+      noteDoubt(host, doubt);
+      if (doubt !== null) unknown.add(name);
     }
     for await (const name of names.length > 0 ? names : queueNames(firstKeyOf(clerk, calls))) {
       rows.push({ name, ...(await reportOn(clerk, new Keys(name), calls)) });
@@ -145,7 +149,7 @@ async function listQueues(names: string[], flags: Flags, host: Host): Promise<vo
     return seconds === null ? rows : await withTrends(rows, seconds, { clerk, calls, host });
   });
   const none = 'No queues. For those in a namespace, give --namespace PREFIX.\n';
-  const text = queues.length === 0 ? none : queuesText(queues, host);
+  const text = queues.length === 0 ? none : queuesText(queues, host, unknown);
   await print(flags, host, { text, value: { queues: queues.map(snakeCased) } });
 }
 
@@ -298,7 +302,11 @@ interface JobChange {
   readonly done: string;
   /** It applies only to such jobs. */
   readonly needs: string;
-  readonly one: (jobs: Queue, id: string, options: RetryOptions) => Promise<boolean>;
+  readonly one: (
+    jobs: Queue,
+    id: string,
+    options: RetryOptions & RescheduleOptions,
+  ) => Promise<boolean>;
   readonly all?: (...given: Parameters<typeof retryAllJobs>) => Promise<number | RetryReport>;
 }
 
@@ -327,9 +335,24 @@ const CHANGES = {
     description: 'Wakes delayed jobs: they are due now. A wait for an event goes on.',
     done: 'promoted',
     needs: 'delayed',
-    one: (jobs, id, calls) => jobs.reschedule(id, 0, calls),
+    one: wakeJob,
   },
 } satisfies Record<string, JobChange>;
+
+/** A sleep beside another wait may be a deadline or the loser of a race, so it needs its name. */
+async function wakeJob(jobs: Queue, id: string, options: RescheduleOptions): Promise<boolean> {
+  const { sleep, ...calls } = options;
+  const job = sleep === undefined ? await jobs.inspect(id, calls) : null;
+  if (job !== null && job.sleep !== null && job.waits.length > 1) {
+    const sleeps = job.waits.flatMap(({ kind, name }) => (kind === 'sleep' ? word(name) : []));
+    const said = `the job ${word(id)} has several open waits, so its sleep may be a deadline`;
+    const advice = `to end one, give --sleep with its name: ${sleeps.slice(0, 5).join(', ')}`;
+    throw new CliError(EXIT.failed, `not woken: ${said}; ${advice}`);
+  }
+  // The name keeps the call from ending a later sleep, if the job has gone on meanwhile.
+  const named = job?.waits.find(({ kind, name }) => kind === 'sleep' && name === job.sleep);
+  return await jobs.reschedule(id, 0, { ...options, ...(named && { sleep: named.name }) });
+}
 
 function changeCommand(host: Host, verb: keyof typeof CHANGES): Command {
   const { description, done, needs, one, all }: JobChange = CHANGES[verb];

@@ -30,12 +30,13 @@ export interface ListedQueue extends QueueReport {
 export function queuesText(
   queues: readonly ListedQueue[],
   { isTerminal }: { readonly isTerminal: boolean },
+  namesWithoutKeys: ReadonlySet<string>,
 ): string {
   const rows = queues.map((row) => [
     word(row.name),
     ...COUNTS.map((name) => `${row[name]}`),
     row.oldestMs === null ? '-' : ageText(row.oldestMs),
-    conditionOf(row),
+    namesWithoutKeys.has(row.name) ? 'empty' : conditionOf(row),
   ]);
   const runs = queues.flatMap(({ name, longestRun, blockingRun }) =>
     [longestRun, blockingRun?.id === longestRun?.id ? null : blockingRun].flatMap((run) =>

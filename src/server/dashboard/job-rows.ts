@@ -44,7 +44,7 @@ export function rowOf(
 
 export function detailOf(
   job: JobDetails & ParentProgress,
-): Omit<JobDetail, 'failedChildren' | 'deadlock'> {
+): Omit<JobDetail, 'stamp' | 'failedChildren' | 'deadlock'> {
   const share = Math.max(jobExcerptCharacters, jobValueCharactersMax / job.timeline.length);
   const { stack, worker, parent, failedSteps, waits } = job;
   const thrown = job.timeline.findLast(({ name }) =>

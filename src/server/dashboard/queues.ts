@@ -20,6 +20,7 @@ import {
   findJob,
   forecastRetry,
   groupFailures,
+  ifStamped,
   inspectJob,
   isNewestCursor,
   JOB_STATES,
@@ -27,8 +28,8 @@ import {
   listJobs,
   NAME,
   NOT_SENT,
+  previewRevision,
   type QueueStore,
-  type RescheduleOptions,
   type RetryOptions,
   reportOnSchedules,
   rescheduleJob,
@@ -36,6 +37,8 @@ import {
   retryJob,
   sendEvent,
   setPaused,
+  stampJob,
+  unchangedSince,
   withError,
   withProgress,
 } from '../../jobs/index.ts';
@@ -101,6 +104,7 @@ export function listJobsOfState(asked: Asked): Promise<Jobs> {
   const [state, hasValues] = [request.choice('state', JOB_STATES), request.flag('hasValues')];
   return inQueue(asked, async (store, keys) => {
     const [backlogs, namespace] = [backlogsOf(sources.member), request.prefix('key')];
+    const revision = await previewRevision(store, keys);
     // The report fails without the right to read the queue, so it precedes the recorded points.
     const report = await backlogs.look(store, namespace, keys);
     const queue = { ...report, deadlock: await deadlockIn(store, report) };
@@ -124,20 +128,23 @@ export function listJobsOfState(asked: Asked): Promise<Jobs> {
     const shown = await withProgress(store, keys, jobs, {});
     const rows = shown.map((job) => rowOf(job, jobExcerptCharacters, hasValues));
     const mayWrite = reader.mayWrite(fullKey(asked, keys.root));
-    return { queue, points, schedules, rows, next, mayWrite, isNewestFirst };
+    return { queue, revision, points, schedules, rows, next, mayWrite, isNewestFirst };
   });
 }
 
 export function showJob(asked: Asked): Promise<{ job: JobDetail | null }> {
   return inQueue(asked, async (store, keys) => {
-    const job = await inspectJob(store, keys, asked.request.text('id'), {});
+    const id = asked.request.text('id');
+    // A change between these two reads outdates the stamp, and is not applied unseen.
+    const { stamp } = await stampJob(store, keys, id);
+    const job = await inspectJob(store, keys, id, {});
     if (job === null) return { job };
     const [shown = job] = await withProgress(store, keys, [job], {});
     const place = (await findJob(new Access(store, keys, {}), job.id))?.place ?? null;
     const failedChildren = await failedChildrenOf(store, keys, job, place?.entry);
     const isPending = place !== null && job.state !== 'failed';
     const deadlock = isPending ? await deadlockAround(store, keys, place.job) : null;
-    return { job: { ...detailOf(shown), failedChildren, deadlock } };
+    return { job: { ...detailOf(shown), stamp, failedChildren, deadlock } };
   });
 }
 
@@ -156,7 +163,10 @@ export function listErrors(asked: Asked): Promise<Failures> {
 export function planRetry(asked: Asked): Promise<RetryPreview> {
   const one = asked.request.has('id') && { id: asked.request.text('id') };
   const options = { limit: examinedFailuresMax, filter: filterOf(asked), ...one };
-  return inQueue(asked, (store, keys) => forecastRetry(store, keys, options));
+  return inQueue(asked, async (store, keys) => {
+    const revision = await previewRevision(store, keys);
+    return { revision, ...(await forecastRetry(store, keys, options)) };
+  });
 }
 
 const RETRY = {
@@ -185,9 +195,9 @@ function promoteJob(
   store: QueueStore,
   keys: Keys,
   id: string,
-  options: RescheduleOptions,
+  { sleep }: RetryOptions & { sleep?: string },
 ): Promise<boolean> {
-  return rescheduleJob(store, keys, id, 0, options);
+  return rescheduleJob(store, keys, id, 0, { sleep: sleep ?? null });
 }
 
 export function changeJob(asked: Asked): Promise<Done> {
@@ -198,8 +208,7 @@ export function changeJob(asked: Asked): Promise<Done> {
   const sleep = type === 'promote' &&
     asked.request.has('sleep') && { sleep: nameIn(asked, 'sleep') };
   const options = run === retryJob ? retryOptionsOf(asked, type === 'forceRetry') : { ...sleep };
-  return inQueue(asked, async (store, keys) => {
-    await catchUp(asked.sources);
+  return asPreviewed(asked, async (store, keys) => {
     if (await run(store, keys, id, options)) return { text };
     const job = type === 'promote' && !sleep ? await inspectJob(store, keys, id, {}) : null;
     if (job?.state === 'delayed' && job.after !== undefined)
@@ -210,9 +219,9 @@ export function changeJob(asked: Asked): Promise<Done> {
 
 function cancelParent(asked: Asked): Promise<Done> {
   const id = nameIn(asked, 'id');
-  return inQueue(asked, async (store, keys) => {
-    await catchUp(asked.sources);
+  return asPreviewed(asked, async (store, keys) => {
     const { cancelled, children } = await cancelWithChildren(store, keys, id, {});
+    if (!cancelled && children === 0) throw outdated('the job is no longer pending');
     const own = cancelled ? JOB_CHANGES.cancel.text : 'The job was not pending.';
     return {
       text: `${own} ${children === 1 ? '1 child is' : `${children} children are`} cancelled.`,
@@ -223,8 +232,7 @@ function cancelParent(asked: Asked): Promise<Done> {
 function sendToJob(asked: Asked): Promise<Done> {
   const [id, name] = [nameIn(asked, 'id'), nameIn(asked, 'event')];
   const data = asked.request.json('data');
-  return inQueue(asked, async (store, keys) => {
-    await catchUp(asked.sources);
+  return asPreviewed(asked, async (store, keys) => {
     const { reason } = await sendEvent(store, keys, { id, name, data }, {});
     if (reason === null) return { text: 'The event is sent.' };
     throw refused(`not sent: the job ${NOT_SENT[reason]}`);
@@ -234,8 +242,7 @@ function sendToJob(asked: Asked): Promise<Done> {
 export function changeQueue(asked: Asked): Promise<Done> {
   const type = asked.request.choice('type', QUEUE_TYPES);
   const jobsAre = (count: number): string => (count === 1 ? '1 job is' : `${count} jobs are`);
-  return inQueue(asked, async (store, keys) => {
-    await catchUp(asked.sources);
+  return asPreviewed(asked, async (store, keys) => {
     if (type === 'pause' || type === 'resume') {
       await setPaused(store, keys, type === 'pause', {});
       return { text: type === 'pause' ? 'The queue is paused.' : 'The queue runs again.' };
@@ -254,6 +261,24 @@ export function changeQueue(asked: Asked): Promise<Done> {
     // Force would also retry the jobs that are left for another reason.
     const advice = `. Choose a step${left.inDoubt === skipped ? ', or force the retry' : ''}`;
     return { text: `${text} ${explainLeft(left, jobsAre, advice).join('. ')}.`, isPartial: true };
+  });
+}
+
+/** Runs a change on the job with the preview's `stamp`, or on the jobs of its `revision`. */
+function asPreviewed(
+  asked: Asked,
+  change: (store: QueueStore, keys: Keys) => Promise<Done>,
+): Promise<Done> {
+  const { request, sources } = asked;
+  return inQueue(asked, async (store, keys) => {
+    await catchUp(sources);
+    if (request.has('revision'))
+      return await change(unchangedSince(store, keys, request.count('revision')), keys);
+    if (!request.has('stamp')) return await change(store, keys);
+    const [id, stamp] = [request.text('id'), request.text('stamp')];
+    const advice = '. For a job that keeps changing, use quorate queue';
+    const refusal = () => outdated('the job has gone on, got an event or been replaced', advice);
+    return await change(ifStamped(store, keys, { id, stamp, refusal }), keys);
   });
 }
 
