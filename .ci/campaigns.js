@@ -34,7 +34,7 @@ const src = (names) => names.split(' ').map((name) => `src/${name}/`);
 const tests = (folder, names) => names.split(' ').map((name) => `${folder}/${name}.test.ts`);
 
 /** The code that a member runs between a request and its disk. */
-const MEMBER = src('lib io api raft store kv wal transport replica server');
+const MEMBER = src('lib io api raft store kv wal transport replica member server');
 const SIMULATED = [...MEMBER, ...src('client checker sim')];
 /** Members that the command starts, and their clerks. */
 const PROCESSES = [...MEMBER, ...src('client grpc cli')];
@@ -48,7 +48,7 @@ export const CAMPAIGNS = [
     files: ['test/install/'],
     workers: 3,
     guards: [
-      ...src('io cli client work jobs recipes server'),
+      ...src('io cli client work jobs recipes member server'),
       'package.json',
       'packaging/client/',
       'proto/',
@@ -232,7 +232,10 @@ export const CAMPAIGNS = [
     phase: 'last',
     files: ['test/access/', 'test/requests/'],
     variables: { SECONDS_OF_REQUESTS: '60' },
-    guards: [...src('lib io api kv server client grpc etcd gateway watch dashboard'), 'proto/'],
+    guards: [
+      ...src('lib io api kv member server client grpc etcd gateway watch dashboard'),
+      'proto/',
+    ],
   },
   {
     name: 'dashboard',
@@ -240,7 +243,7 @@ export const CAMPAIGNS = [
     phase: 'last',
     files: ['test/dashboard/'],
     guards: [
-      ...src('dashboard gateway server client doctor advice work jobs recipes undo'),
+      ...src('dashboard gateway member server client doctor advice work jobs recipes undo'),
       'web/',
     ],
   },
@@ -250,7 +253,7 @@ export const CAMPAIGNS = [
     phase: 'last',
     files: ['test/kubernetes/'],
     workers: 1,
-    guards: [...src('api kv server cli grpc etcd watch'), 'packaging/'],
+    guards: [...src('api kv member server cli grpc etcd watch'), 'packaging/'],
   },
   {
     // `etcdctl check perf` judges speed, so it runs alone.
@@ -268,7 +271,7 @@ export const CAMPAIGNS = [
     part: 4,
     phase: 'last',
     commands: ['tests_on_node 24', 'tests_on_node 26'],
-    guards: src('io store transport grpc gateway client server sim'),
+    guards: src('io store transport grpc gateway client member server sim'),
   },
   {
     // All rows would take too long. A timeout counts as noticed, so this needs idle cores.
@@ -291,7 +294,7 @@ export const CAMPAIGNS = [
     phase: 'last',
     commands: ['windows', 'musl', 'arm64'].map((name) => `on_node 24 .ci/platforms ${name}`),
     guards: [
-      ...src('io store wal transport server cli'),
+      ...src('io store wal transport member server cli'),
       'package.json',
       'test/platforms/',
       '.ci/platforms',

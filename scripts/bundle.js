@@ -70,8 +70,8 @@ const deferBuiltins = {
 
 /** Every write passes the classes of these folders. Never copy or log their instances. */
 const BUSY_FOLDERS = [
-  ...['grpc', 'kv', 'lib', 'raft', 'replica', 'store', 'transport', 'wal'],
-  ...['server/calls', 'server/member', 'server/state', 'server/upkeep'],
+  ...['grpc', 'kv', 'lib', 'member', 'raft', 'replica', 'store', 'transport', 'wal'],
+  ...['server/calls', 'server/member', 'server/membership', 'server/state', 'server/upkeep'],
 ];
 
 /**

@@ -16,7 +16,7 @@ const WITH_LONG_FUNCTION = ['sim/stage.ts'];
 const FOREIGN_PAGES = ['PROTOCOL-HTTP2.md'];
 /** Entries beside `index.ts`, which let a program load less. */
 const OTHER_ENTRIES =
-  /^(server\/(internal|shared|settings\/index)|(etcd\/file|io\/(bucket|lines)|jobs\/format)\/index|client\/internal|replica\/apply|backup\/fork|api\/etcd\/\w+)\.ts$/;
+  /^(server\/(internal|settings\/index)|(etcd\/file|io\/(bucket|lines)|jobs\/format)\/index|client\/internal|replica\/apply|backup\/fork|api\/etcd\/\w+)\.ts$/;
 const DOORS_AND_SERVER = /^(server\/|(grpc|gateway|etcd|dashboard)\/index)/;
 
 interface SourceFile {

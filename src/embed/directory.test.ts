@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { systemDisk } from '../io/index.ts';
+import * as seeking from '../member/seeking/seek.ts';
 import { stateFile } from '../replica/index.ts';
-import * as shared from '../server/shared.ts';
 import { decodeOwner, encodeOwner, type Owner } from './owner.ts';
 import * as peers from './seek.ts';
 import { cluster } from './testing/cluster.ts';
@@ -37,7 +37,7 @@ test.each<[string, Partial<Owner>, RegExp]>([
 test('an empty member does not ask a caller of another cluster for the members', async () => {
   const { start } = await cluster(['a']);
   const asked = vi.spyOn(peers, 'ask').mockResolvedValue(null);
-  const sought = vi.spyOn(shared, 'seek').mockImplementation(async ({ askCaller, seeker }) => {
+  const sought = vi.spyOn(seeking, 'seek').mockImplementation(async ({ askCaller, seeker }) => {
     for (const [port, clusterId] of [3n, seeker.founding?.clusterId].entries()) {
       const info = { peerUrls: [`http://127.0.0.1:${port + 1}`] };
       await askCaller({ clusterId, info } as unknown as Parameters<typeof askCaller>[0]);

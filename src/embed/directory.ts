@@ -3,18 +3,14 @@ import { promisify } from 'node:util';
 import { DiskError } from '../io/index.ts';
 import { DecodeError, utf8Bytes } from '../lib/index.ts';
 import {
-  type StateMachine,
-  savedMachine,
-  stateFile,
-  type WholeStateMachine,
-} from '../replica/index.ts';
-import {
   askTerms,
+  baseOf,
   type Closers,
   type DirectoryFacts,
   divergedText,
   EMPTY_DIRECTORY,
   findSaved,
+  freshLog,
   isOlderThan,
   judgeParts,
   type MarkerLocation,
@@ -27,7 +23,13 @@ import {
   type StartPlan,
   unfinishedText,
   type Verdict,
-} from '../server/shared.ts';
+} from '../member/index.ts';
+import {
+  type StateMachine,
+  savedMachine,
+  stateFile,
+  type WholeStateMachine,
+} from '../replica/index.ts';
 import {
   hasWal,
   type LogOutline,
@@ -202,7 +204,7 @@ async function rejoin(
   const asking = askOptionsOf(seeker, { place, life, onCaller: () => {} });
   try {
     const logPlace = logPlaceOf(config, place);
-    const salvage = await salvageWal({ ...logPlace, base: baseOf(state) });
+    const salvage = await salvageWal({ ...logPlace, base: baseOf(state.durable) });
     await rejoinOlderCopy({
       place: logPlace,
       state,
@@ -231,11 +233,11 @@ async function openLog(
 ): Promise<Wal> {
   const logPlace = logPlaceOf(config, place);
   const confState = firstConfOf(place);
-  const base = baseOf(state);
-  if (floorTerm !== null || (hasJoined && (await hasWal(logPlace)))) {
-    const hardState =
-      floorTerm === null ? null : { term: floorTerm + 1, vote: null, commitIndex: 0 };
-    await replaceWal(logPlace, { confState, hardState, base, rejoinFloorTerm: floorTerm });
+  const base = baseOf(state.durable);
+  if (floorTerm !== null) {
+    await replaceWal(logPlace, freshLog(confState, { floorTerm, state: base }));
+  } else if (hasJoined && (await hasWal(logPlace))) {
+    await replaceWal(logPlace, { confState, hardState: null, base, rejoinFloorTerm: null });
   }
   const check = (outline: LogOutline): void => {
     const { mismatch } = verdictOf(machine, { place, state, life }, outline);
@@ -270,10 +272,6 @@ function verdictOf(
       life: listed === null ? undefined : utf8Bytes(listed),
     },
   });
-}
-
-function baseOf({ durable: { index, term } }: StateMachine) {
-  return index === 0 ? null : { index, term };
 }
 
 export function logPlaceOf({ io, log, dataDir }: Config, { clusterId, memberId }: MemberIdentity) {

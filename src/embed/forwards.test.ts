@@ -25,7 +25,7 @@ test('only the leader can tell a member that its request is lost', async () => {
   const { start } = await cluster(['a']);
   await (await start('a')).execute('first');
   const member = executed.mock.contexts[0] as EmbeddedMember<unknown>;
-  const leader = member.replica.status().leader ?? 0n;
+  const leader = member.core.leader ?? 0n;
   using told = vi.spyOn(Commands.prototype, 'told');
   const route = { type: 'forwardReply', to: leader, appliedIndex: null } as const;
   const reply = (from: bigint, id: number): void =>

@@ -10,8 +10,8 @@
  *   place.ts       ids and records of members
  *   seek.ts        an empty member looks for its cluster; join.ts: it asks to be added
  *   questions.ts   the bytes of that conversation
- *   membership.ts  follows the members, answers newcomers, removes members
- *   relay.ts       takes changes to the leader; changes.ts: there, the store's code decides them
+ *   membership.ts  opens the core (../member/core.ts), answers newcomers, removes members
+ *   relay.ts       takes changes to the leader, where the core decides them
  *   peers.ts       links to the other members; the question that an empty member asks first
  *   member.ts      the running member: reads, forwarding, status
  *   calls.ts       pending calls, with their deadlines and signals
@@ -25,9 +25,9 @@
  * @module
  */
 
+export { ConfigError, MemberRemovedError } from '../member/index.ts';
 export type { ConfState, Role } from '../raft/index.ts';
 export * from '../replica/index.ts';
-export { ConfigError, MemberRemovedError } from '../server/shared.ts';
 export { checkMachine } from './check-machine.ts';
 export { ReplicaError, type ReplicaErrorCode } from './error.ts';
 export { startReplica } from './start.ts';

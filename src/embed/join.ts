@@ -1,16 +1,17 @@
 import type { MemberRecord, MemberRefusal, MemberRequest } from '../api/index.ts';
 import { type Address, LogThrottle, sleep } from '../io/index.ts';
-import type { MemberId } from '../raft/index.ts';
 import {
   addSelf,
   askCaller,
   isAttempt,
-  isNameTaken,
   isPeerUrl,
   type Newcomer,
+  namesakeOf,
+  newcomerOf,
   parseUrl,
   seek,
-} from '../server/shared.ts';
+} from '../member/index.ts';
+import type { MemberId } from '../raft/index.ts';
 import { overhear } from '../transport/index.ts';
 import { type Config, refusal, wrongCount } from './options.ts';
 import { askFloorTerm, PATIENCE_MS } from './peers.ts';
@@ -130,7 +131,7 @@ async function attempt(seeker: Seeker, contact: Contact | undefined): Promise<Be
     throw new Setback('no address in members answers');
   }
   const { list } = await askUntilDone(seeker, contact.address, null);
-  const added = await addSelf(newcomerOf(config, list.members), async (request) => {
+  const added = await addSelf(admitted(config, list.members), async (request) => {
     const { reply } = await askUntilDone(seeker, contact.address, request);
     if (reply === null) throw new Setback('the cluster gave no reply');
     if (reply.type === 'changed') return reply.memberId;
@@ -161,28 +162,25 @@ async function askUntilDone(
 }
 
 /** @throws ConfigError if the options do not let this member into that cluster. */
-function newcomerOf(config: Config, members: readonly MemberRecord[]): Newcomer {
+function admitted(config: Config, members: readonly MemberRecord[]): Newcomer {
   const { name, replace, mayJoin } = config;
-  const peerUrls = [urlOf(config.address)];
-  const others = members.filter((member) => !isAttempt(member, name, peerUrls));
-  const wasAdded = others.length < members.length;
+  const own = { name, peerUrls: [urlOf(config.address)], members };
+  const others = members.filter((member) => !isAttempt(member, name, own.peerUrls));
   // A voter of this name and address has lost its directory, and takes its own place.
-  const lost = others.find((each) => each.name === name && each.peerUrls[0] === peerUrls[0]);
-  const replaces = lost ?? others.find((member) => member.name === replace) ?? null;
-  const newcomer = { name, peerUrls, members, replaces };
-  const namesake = others.find((member) => member.name === name && member !== replaces);
-  if (namesake !== undefined && isNameTaken(newcomer)) {
+  const self = others.find((each) => each.name === name && each.peerUrls[0] === own.peerUrls[0]);
+  const newcomer = newcomerOf(own, { self: self ?? null, replace: replace ?? undefined });
+  const namesake = namesakeOf(newcomer ?? { ...own, replaces: null });
+  if (namesake !== null) {
     throw refusal(
       `the cluster has a member ${name} at ${addressTextOf(namesake)}: choose another name, ` +
         `or give replace: '${name}' to take its place`,
     );
   }
-  if (replaces !== null || wasAdded) return newcomer;
-  if (replace !== null) {
+  if (newcomer === null) {
     const advice = 'correct it, or give join: true in its place';
     throw refusal(`replace is '${replace}', but the members are ${namesOf(others)}: ${advice}`);
   }
-  if (mayJoin) return newcomer;
+  if (mayJoin || newcomer.replaces !== null || others.length < members.length) return newcomer;
   throw refusal(`a cluster of ${namesOf(others)} runs without ${name}: give join: true to add it`);
 }
 

@@ -1,31 +1,23 @@
 import { isPromise } from 'node:util/types';
 import { type Clock, FUNCTION, type Rule, STRING, shown, sleep, type Timer } from '../io/index.ts';
-import { Replica } from '../replica/index.ts';
-import { handOver } from '../server/shared.ts';
-import type { BulkMessage, Transport } from '../transport/index.ts';
+import type { MemberCore, OwnBulkMessage } from '../member/index.ts';
 import { type Call, Calls } from './calls.ts';
 import { Commands } from './commands.ts';
 import { copyOf } from './copy.ts';
-import type { Directory } from './directory.ts';
 import { ReplicaError, reasonOf } from './error.ts';
 import { Forwards, isRefusal } from './forwards.ts';
-import { Membership } from './membership.ts';
+import { Membership, type MembershipParts } from './membership.ts';
 import { type Config, checkArgument } from './options.ts';
 import { addressTextOf } from './place.ts';
-import { rowNameOf, type SessionMachine } from './sessions.ts';
+import { rowNameOf } from './sessions.ts';
 import type { ReplicaCallOptions, ReplicaMember, RunningReplicaStatus } from './types.ts';
 import { decodeValue, encodeCommand } from './values.ts';
 
 const QUERY: Rule = { ...FUNCTION, expected: 'a function that reads the machine' };
 const MEMBER_NAME: Rule = { ...STRING, expected: 'the name of a member' };
 
-export interface MemberParts<M> {
-  readonly config: Config;
-  readonly directory: Directory;
-  readonly transport: Transport;
+export interface MemberParts<M> extends MembershipParts {
   readonly machine: M;
-  readonly sessions: SessionMachine;
-  readonly onFailure: (error: Error) => void;
 }
 
 interface CallStart {
@@ -36,7 +28,7 @@ interface CallStart {
 
 /** A `Replica` that takes commands and reads whether it leads or not. */
 export class EmbeddedMember<M> {
-  readonly replica: Replica;
+  readonly core: MemberCore;
   readonly membership: Membership;
   readonly #parts: MemberParts<M>;
   readonly #clock: Clock;
@@ -50,47 +42,29 @@ export class EmbeddedMember<M> {
   #hasLife: boolean;
   #timer: Timer | null = null;
   #isScheduled = false;
-  #isStopped = false;
 
   constructor(parts: MemberParts<M>) {
-    const { config, directory, transport, sessions, onFailure } = parts;
-    const { log, timing } = config;
+    const { config, directory, transport, sessions } = parts;
     const name = rowNameOf(config.name, directory.place);
-    const { wal, stateMachine } = directory;
     const { clock, random } = config.io;
     this.#parts = parts;
     this.#clock = clock;
     this.#calls = new Calls(clock, () => this.#diagnose());
     this.#hasLife = directory.life !== null;
-    this.replica = new Replica({
-      id: directory.place.memberId,
-      wal,
-      stateMachine,
-      clock,
-      random,
-      log,
-      timing,
-      onFailure,
-      compaction: { entriesMax: config.snapshotCount },
-      send: (messages) => transport.send(messages),
-      sendBulk: (message) => transport.sendBulk(message),
-      isNewcomer: (id) => this.membership.roster.isNewcomer(id, sessions.life),
-      isReachable: this.#hasLife ? () => true : undefined,
+    this.membership = new Membership(parts, {
       onChange: () => this.#schedule(),
-      onConfiguration: () => this.membership.tellPeers(),
+      onBulk: (message) => this.receive(message),
     });
-    const { replica } = this;
-    this.membership = new Membership({ ...parts, replica, handOver: () => this.#handOver() });
-    this.membership.tellPeers();
-    this.#forwards = new Forwards(directory.place.memberId, replica, transport);
+    this.core = this.membership.core;
+    this.#forwards = new Forwards(this.core.memberId, this.core.replica, transport);
     this.#commands = new Commands({
       clock,
       random,
       member: name,
-      askMs: timing.electionTimeoutMs,
+      askMs: config.timing.electionTimeoutMs,
       row: () => sessions.rowOf(name),
       leaderTerm: () => {
-        const { leader, term } = this.replica.status();
+        const { leader, term } = this.core.replica.status();
         return leader === null ? null : term;
       },
       send: (request, id) => this.#sendToLeader(request, id),
@@ -139,21 +113,19 @@ export class EmbeddedMember<M> {
   status(): RunningReplicaStatus {
     const { name } = this.#parts.config;
     const members = this.#records();
-    const { leader, term, applied } = this.replica.status();
+    const { leader, term, applied } = this.core.replica.status();
     const ids = this.#parts.transport.connectedPeers();
     const connected = members
       .filter((each) => ids.includes(each.memberId))
       .map((each) => each.name);
-    const leading = this.#isStopped ? null : members.find((each) => each.memberId === leader);
+    const leading = this.core.isStopped ? null : members.find((each) => each.memberId === leader);
     return { name, leader: leading?.name ?? null, term, applied, connected };
   }
 
-  receive(message: BulkMessage): void {
-    if (message.type === 'snapshotChunk' || message.type === 'snapshotChunkReply') {
-      this.replica.stepBulk(message);
-    } else if (message.type === 'forwardReply') {
+  receive(message: OwnBulkMessage): void {
+    if (message.type === 'forwardReply') {
       this.membership.relay.receive(message);
-      if (message.from !== this.replica.status().leader) return;
+      if (message.from !== this.core.leader) return;
       for (const { id, answer } of message.answers) this.#commands.told(id, answer !== null);
     } else if (message.type === 'forward') this.#forwards.receive(message);
   }
@@ -167,26 +139,11 @@ export class EmbeddedMember<M> {
     while (this.#calls.count > 0 && clock.nowMs() < endMs) {
       await sleep(clock, timing.tickMs);
     }
-    await this.#handOver();
-  }
-
-  #handOver(): Promise<void> {
-    const { config, directory, transport } = this.#parts;
-    return handOver({
-      memberId: directory.place.memberId,
-      clock: this.#clock,
-      timing: config.timing,
-      successors: () => this.replica.successors,
-      isConnected: (id) => transport.connectedPeers().includes(id),
-      leader: () => this.replica.status().leader,
-      transferTo: (heir) => this.replica.transferLeadership(heir),
-      isClosing: () => this.#isStopped,
-    });
+    await this.core.handOver();
   }
 
   /** Ends all calls. `cause`: the failure; null if the member is closed. */
   stop(cause: Error | null): void {
-    this.#isStopped = true;
     this.#timer?.cancel();
     this.#calls.stop(cause);
     this.membership.stop();
@@ -215,20 +172,20 @@ export class EmbeddedMember<M> {
   }
 
   #records() {
-    const { members } = this.membership.roster;
+    const { members } = this.core.roster;
     return members.toSorted((a, b) => Number(a.name > b.name) - Number(a.name < b.name));
   }
 
   #sendToLeader(request: Uint8Array, id: number): boolean {
-    const { directory, transport } = this.#parts;
-    const [from, to] = [directory.place.memberId, this.replica.status().leader];
+    const { transport } = this.#parts;
+    const [from, to] = [this.core.memberId, this.core.leader];
     if (to === null) return false;
     if (to !== from) {
       return transport.sendBulk({ type: 'forward', from, to, firstId: id, commands: [request] });
     }
     // Only a refusal calls back before `propose` returns.
     let isTaken = true;
-    this.replica.propose(request, (outcome) => {
+    this.core.replica.propose(request, (outcome) => {
       isTaken = false;
       if (isRefusal(outcome)) this.#commands.told(id, false);
     });
@@ -236,8 +193,8 @@ export class EmbeddedMember<M> {
   }
 
   #askLeader(id: number): void {
-    const { directory, transport } = this.#parts;
-    const [from, to] = [directory.place.memberId, this.replica.status().leader];
+    const { transport } = this.#parts;
+    const [from, to] = [this.core.memberId, this.core.leader];
     // Nothing is lost on the way to its own log.
     if (to === from) this.#commands.told(id, true);
     else if (to !== null)
@@ -247,7 +204,7 @@ export class EmbeddedMember<M> {
   #confirm(call: Call): void {
     const query = this.#queries.get(call);
     if (query === undefined) return;
-    this.replica.readBarrier(({ type }) => {
+    this.core.replica.readBarrier(({ type }) => {
       if (type === 'confirmed') call.end(query);
       else this.#unconfirmed.add(call);
     });
@@ -260,7 +217,7 @@ export class EmbeddedMember<M> {
       directory.keepLife(sessions.life);
       this.membership.tellPeers();
     }
-    this.membership.roster.afterApply();
+    this.core.roster.afterApply();
     this.#commands.maybeAnswer();
     this.#schedule();
   }
@@ -276,7 +233,7 @@ export class EmbeddedMember<M> {
     this.#isScheduled = true;
     this.#clock.defer(() => {
       this.#isScheduled = false;
-      if (this.#isStopped) return;
+      if (this.core.isStopped) return;
       this.#commands.maybeSend();
       const reads = [...this.#unconfirmed];
       this.#unconfirmed.clear();

@@ -1,39 +1,47 @@
 import type { MemberRecord } from '../api/index.ts';
-import { LogThrottle, sleep, type Timer } from '../io/index.ts';
-import { DecodeError, type Deferred, deferred, nullOn } from '../lib/index.ts';
-import { type MemberId, votersOf } from '../raft/index.ts';
+import { LogThrottle, sleep } from '../io/index.ts';
+import { DecodeError, type Deferred, deferred, EMPTY_BYTES, nullOn } from '../lib/index.ts';
 import {
+  type Awaited,
+  type ChangeRules,
+  type CoreParts,
   isAnyHost,
-  type MemberChanges,
+  MemberCore,
   MemberRemovedError,
-  Roster,
-  stayMs,
-} from '../server/shared.ts';
+} from '../member/index.ts';
+import type { Transport } from '../transport/index.ts';
 import type { Call } from './calls.ts';
-import { type ChangesParts, openChanges } from './changes.ts';
-import type { Directory } from './directory.ts';
+import { type Directory, findingPlaceOf } from './directory.ts';
 import { quoted, ReplicaError } from './error.ts';
 import { EMBED_LIMITS } from './limits.ts';
+import type { Config } from './options.ts';
 import { lineageOf } from './peers.ts';
 import { firstConfOf, type MemberList, namesOf, peerOf, urlOf } from './place.ts';
 import { decodeQuestion, encodeListAnswer, type Outcome, type Question } from './questions.ts';
 import { Relay } from './relay.ts';
+import type { SessionMachine } from './sessions.ts';
 
 const PENDING: Outcome = { progress: 'pending', reply: null };
 const FAILED: Outcome = { progress: 'failed', reply: null };
 
-export interface MembershipParts extends Omit<ChangesParts, 'roster' | 'memberId'> {
+export interface MembershipParts {
+  readonly config: Config;
   readonly directory: Directory;
+  readonly transport: Transport;
+  readonly sessions: SessionMachine;
   readonly onFailure: (error: Error) => void;
 }
 
-/** Follows the cluster's members, and passes on the requests that change them. */
+interface Listeners extends Pick<CoreParts, 'onBulk'> {
+  /** Role, term or leader changed. */
+  readonly onChange: () => void;
+}
+
+/** Opens the core of an embedded member, and passes on the requests that change the members. */
 export class Membership {
-  readonly roster: Roster;
+  readonly core: MemberCore;
   readonly relay: Relay;
   readonly #parts: MembershipParts;
-  readonly #memberId: MemberId;
-  readonly #changes: MemberChanges;
   readonly #gate: LogThrottle;
   readonly #stopping = new AbortController();
   /** The outcomes of newcomers' questions by id, oldest first. */
@@ -41,37 +49,101 @@ export class Membership {
   /** Calls that remove this member itself. They succeed before it stops. */
   readonly #ownRemovals = new Set<Call>();
   readonly #joined: Deferred<void> = deferred();
-  #timer: Timer | null = null;
-  #stay: Timer | null = null;
   #isMoving = false;
 
-  constructor(parts: MembershipParts) {
-    const { config, directory, transport, sessions, replica } = parts;
-    const { place } = directory;
-    const { memberId, clusterId } = place;
+  constructor(parts: MembershipParts, listeners: Listeners) {
+    const { config, transport, sessions, onFailure } = parts;
     this.#parts = parts;
-    this.#memberId = memberId;
     this.#gate = new LogThrottle(config.log, config.io.clock);
-    this.roster = new Roster({
-      clusterId,
-      memberId,
-      confState: firstConfOf(place),
-      first: place.members,
-      known: () => sessions.members,
-      peerOf: (member) => peerOf(member, config.members),
-      onChange: ({ members }) => this.#changed(members),
-      onRemoved: () => this.removed(stayMs(this.#leader, { memberId, timing: config.timing })),
-    });
-    this.#changes = openChanges({ ...parts, memberId, roster: this.roster });
+    const core = this.#openCore(listeners);
+    const { changes, memberId } = core;
+    this.core = core;
     this.relay = new Relay({
       config,
       memberId,
       transport,
-      leader: () => replica.status().leader,
-      decide: (request, done) => this.#changes.request(request, done),
+      leader: () => core.leader,
+      decide: (request, done) => changes.request(request, done),
     });
-    this.roster.connect(transport);
-    this.#look();
+    core.connect(transport);
+    this.tellPeers();
+    const look = (): void => {
+      this.relay.keepOnly(core.leader);
+      if (!this.#isMoving && this.#hasMoved()) this.#recordAddress().catch(onFailure);
+    };
+    const isUnused = (): boolean => sessions.members === null && !changes.hasRequests;
+    core.keepLooking(look, () => (isUnused() ? config.timing.heartbeatMs : changes.lookAfterMs));
+  }
+
+  #openCore({ onBulk, onChange }: Listeners): MemberCore {
+    const { config, directory, sessions, onFailure } = this.#parts;
+    const { place, wal, stateMachine } = directory;
+    return new MemberCore({
+      config: {
+        ...place,
+        confState: firstConfOf(place),
+        timing: config.timing,
+        peerOf: (member) => peerOf(member, config.members),
+        listenPeers: [{ ...config.listen, tls: config.hasTls }],
+      },
+      io: { ...config.io, log: config.log },
+      first: place.members,
+      replica: {
+        wal,
+        stateMachine,
+        compaction: { entriesMax: config.snapshotCount },
+        onChange,
+        onConfiguration: () => this.tellPeers(),
+        onFailure,
+      },
+      facts: {
+        members: () => sessions.members,
+        life: () => sessions.life,
+        appliedTerm: () => sessions.appliedTerm,
+      },
+      rules: this.#changeRules(),
+      findingPlace: findingPlaceOf(config),
+      mayHaveGrown: directory.life !== null,
+      onBulk,
+      onMembers: ({ members }) => this.#changed(members),
+      onRemoved: () => {
+        for (const call of this.#ownRemovals) call.end(() => undefined);
+      },
+      onLeave: () => {
+        config.log.warn('this member was removed from the cluster, and stops');
+        onFailure(new MemberRemovedError(config.name, null));
+      },
+    });
+  }
+
+  /**
+   * Until the first change, the option `members` says where the peers are. So the leader writes the
+   * first records only when a change is requested, and only if it has seen every member that stays.
+   */
+  #changeRules(): ChangeRules {
+    const { config, sessions, transport } = this.#parts;
+    const awaited = (): Awaited[] =>
+      (sessions.members === null ? this.core.roster.members : [])
+        .filter(({ memberId: id }) => id !== this.core.memberId && transport.lineageOf(id) === null)
+        .map(({ memberId }) => ({ memberId, cause: 'unseen', reason: 'was not seen' }));
+    const mayRecord = ({ changes }: MemberCore): boolean =>
+      changes.hasRequests && awaited().every((each) => changes.givenUp.includes(each.memberId));
+    return {
+      awaited,
+      isStrict: true,
+      connectedMs: 2 * config.timing.electionTimeoutMs,
+      cluster: () => ({
+        isFounding: sessions.members !== null || mayRecord(this.core) ? undefined : true,
+        life:
+          sessions.life === null
+            ? null
+            : { id: sessions.life, previous: null, isProvisional: false },
+      }),
+      clauseOf: (_, name) => `${name} is missing: start it, or first replace or remove it`,
+      refusalOf: () => null,
+      infoOf: () => null,
+      encodeOutcome: () => EMPTY_BYTES,
+    };
   }
 
   /** Resolves when this member votes, and the member that it replaces has left. */
@@ -81,10 +153,9 @@ export class Membership {
 
   /** Tells the peers the life, the level and the voters. An empty member relies on them. */
   tellPeers(): void {
-    const { transport, sessions, directory, replica } = this.#parts;
+    const { transport, sessions, directory } = this.#parts;
     const life = sessions.life ?? directory.life;
-    const voters = votersOf(replica.confState);
-    transport.setLineage({ ...lineageOf(this.#list, life), voters });
+    transport.setLineage({ ...lineageOf(this.#list, life), voters: this.core.voters });
   }
 
   /** Answers at once; see questions.ts. */
@@ -107,33 +178,16 @@ export class Membership {
     );
   }
 
-  /** This member was removed, and stops after `delayMs`. */
-  removed(delayMs: number): void {
-    const { config, onFailure } = this.#parts;
-    for (const call of this.#ownRemovals) call.end(() => undefined);
-    if (this.#stopping.signal.aborted) return;
-    this.#stay ??= config.io.clock.setTimer(delayMs, () => {
-      config.log.warn('this member was removed from the cluster, and stops');
-      onFailure(new MemberRemovedError(config.name, null));
-    });
-  }
-
   stop(): void {
     this.#stopping.abort();
-    this.#timer?.cancel();
-    this.#stay?.cancel();
-    this.#changes.close();
+    this.core.stop();
     this.relay.keepOnly(null);
-  }
-
-  get #leader(): MemberId | null {
-    return this.#parts.replica.status().leader;
   }
 
   get #list(): MemberList {
     const { sessions, directory } = this.#parts;
     const isRecorded = sessions.members !== null || directory.place.isRecorded;
-    return { ...this.roster.told, isRecorded };
+    return { ...this.core.roster.told, isRecorded };
   }
 
   #changed(members: readonly MemberRecord[]): void {
@@ -141,28 +195,16 @@ export class Membership {
     config.names.learn(members);
     directory.keepMembers(this.#list);
     this.tellPeers();
-    const own = members.find(({ memberId }) => memberId === this.#memberId);
+    const own = members.find(({ memberId }) => memberId === this.core.memberId);
     const leaver = directory.replaces;
     if (own?.role === 'voter' && !members.some(({ memberId }) => memberId === leaver)) {
       this.#joined.resolve();
     }
   }
 
-  #look(): void {
-    const { config, sessions, onFailure } = this.#parts;
-    const isUnused = sessions.members === null && !this.#changes.hasRequests;
-    const delayMs = isUnused ? config.timing.heartbeatMs : this.#changes.lookAfterMs;
-    this.#timer = config.io.clock.setTimer(delayMs, () => {
-      this.#look();
-      this.#changes.look();
-      this.relay.keepOnly(this.#leader);
-      if (!this.#isMoving && this.#hasMoved()) this.#recordAddress().catch(onFailure);
-    });
-  }
-
   #hasMoved(): boolean {
     const { config, sessions } = this.#parts;
-    const own = sessions.members?.members.find(({ memberId }) => memberId === this.#memberId);
+    const own = sessions.members?.members.find(({ memberId }) => memberId === this.core.memberId);
     const isDialable = config.address.port !== 0 && !isAnyHost(config.address.host);
     return own !== undefined && isDialable && own.peerUrls[0] !== urlOf(config.address);
   }
@@ -171,7 +213,11 @@ export class Membership {
     const { address, io, timing } = this.#parts.config;
     this.#isMoving = true;
     const peerUrls = [urlOf(address)];
-    const reply = await this.relay.request({ type: 'update', memberId: this.#memberId, peerUrls });
+    const reply = await this.relay.request({
+      type: 'update',
+      memberId: this.core.memberId,
+      peerUrls,
+    });
     if (reply?.type === 'refused') {
       const message = "the cluster has not recorded this member's new address; trying again";
       this.#gate.warn('address', message, { reason: reply.reason });
@@ -182,7 +228,7 @@ export class Membership {
 
   /** False if no leader confirmed that the local records are current. */
   #isCurrent(): Promise<boolean> {
-    const { replica } = this.#parts;
+    const { replica } = this.core;
     return new Promise((resolve) =>
       replica.readBarrier(({ type }) => resolve(type === 'confirmed')),
     );
@@ -219,18 +265,19 @@ export class Membership {
     const { io, timing, names } = this.#parts.config;
     const pause = (): Promise<void> => sleep(io.clock, timing.heartbeatMs, ended);
     while (!ended.aborted && !(await this.#isCurrent())) await pause();
-    const leavers = this.roster.members.filter((member) => member.name === name);
+    const leavers = this.core.roster.members.filter((member) => member.name === name);
     if (leavers.length === 0) {
-      const text = `there is no member ${quoted(name)}, only ${namesOf(this.roster.members)}`;
+      const text = `there is no member ${quoted(name)}, only ${namesOf(this.core.roster.members)}`;
       throw new ReplicaError('REFUSED', `removeMember: ${text}`);
     }
     const patienceMs = io.clock.nowMs() + timing.requestTimeoutMs;
     let outcome: ReplicaError['outcome'] = 'notApplied';
     // This member goes last, because it stops then.
-    const isOwn = ({ memberId }: MemberRecord): number => Number(memberId === this.#memberId);
+    const isOwn = ({ memberId }: MemberRecord): number => Number(memberId === this.core.memberId);
     for (const { memberId } of leavers.toSorted((a, b) => isOwn(a) - isOwn(b))) {
-      if (memberId === this.#memberId) this.#ownRemovals.add(call);
-      const isThere = (): boolean => this.roster.members.some((each) => each.memberId === memberId);
+      if (memberId === this.core.memberId) this.#ownRemovals.add(call);
+      const isThere = (): boolean =>
+        this.core.roster.members.some((each) => each.memberId === memberId);
       for (; !ended.aborted && isThere(); await pause()) {
         call.isSent = true;
         const reply = await this.relay.request({ type: 'remove', memberId });

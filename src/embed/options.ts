@@ -31,7 +31,6 @@ import {
   systemRandom,
   unknownOptions,
 } from '../io/index.ts';
-import type { ReplicaTiming } from '../replica/index.ts';
 import {
   bindAddress,
   ConfigError,
@@ -39,7 +38,8 @@ import {
   type FoundingRule,
   localhostAddress,
   parseUrl,
-} from '../server/shared.ts';
+} from '../member/index.ts';
+import type { ReplicaTiming } from '../replica/index.ts';
 import { ReplicaError, reasonOf } from './error.ts';
 import { encodeState } from './guarded-machine.ts';
 import { EMBED_DEFAULTS, EMBED_LIMITS } from './limits.ts';

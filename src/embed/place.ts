@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
 import type { KnownMembers, MemberRecord } from '../api/index.ts';
 import type { Address } from '../io/index.ts';
+import { formatUrl, parseUrl } from '../member/index.ts';
 import type { ConfState, MemberId } from '../raft/index.ts';
-import { formatUrl, parseUrl } from '../server/shared.ts';
 import type { Peer } from '../transport/index.ts';
 
 /** A name of the option `members`, with its address. */

@@ -1,14 +1,14 @@
 import { decodeMemberCommand, isMemberCommand } from '../api/index.ts';
-import { ByteReader, ByteWriter, DecodeError, EMPTY_BYTES, utf8Bytes } from '../lib/index.ts';
-import { membersOf } from '../raft/index.ts';
-import type { CommandBatch, SimpleMachine } from '../replica/index.ts';
 import {
   encodeMembersRow,
   type Members,
   membersAfterChange,
   membersAfterCommand,
   readMembersRow,
-} from '../server/shared.ts';
+} from '../kv/index.ts';
+import { ByteReader, ByteWriter, DecodeError, EMPTY_BYTES, utf8Bytes } from '../lib/index.ts';
+import { membersOf } from '../raft/index.ts';
+import type { CommandBatch, SimpleMachine } from '../replica/index.ts';
 import { GuardedMachine, type GuardOptions } from './guarded-machine.ts';
 import { founderIdOf, type MemberIdentity } from './place.ts';
 import type { AppliedAt, Machine } from './types.ts';

@@ -1,12 +1,12 @@
 import { LogThrottle, onAbort } from '../io/index.ts';
 import { deferred } from '../lib/index.ts';
-import { Closers, DivergenceMarker, Shutdown, sharesAddress } from '../server/shared.ts';
-import { findingPlaceOf, openDirectory } from './directory.ts';
+import { Closers, Shutdown, sharesAddress, watchFiles } from '../member/index.ts';
+import { openDirectory } from './directory.ts';
 import { reasonOf } from './error.ts';
 import { EmbeddedMember } from './member.ts';
 import { type Config, checkedOptions, readConfig, refusal } from './options.ts';
 import { lineageOf, openLinks, openNetwork, PATIENCE_MS } from './peers.ts';
-import { watchFiles } from './rescue.ts';
+import { rescueOf } from './rescue.ts';
 import { SessionMachine } from './sessions.ts';
 import type { Machine, RunningReplica, StartReplicaOptions } from './types.ts';
 
@@ -92,34 +92,24 @@ async function open<M extends Machine>(
     peers,
     { place, lineage: lineageOf(place, life) },
     {
-      onMessage: (message) => running?.replica.step(message),
-      onBulk: (message) => running?.receive(message),
-      onUnreachable: (memberId) => running?.replica.reportUnreachable(memberId),
-      onCaller({ from, lineage }, isRefused) {
-        if (!isRefused) running?.replica.reportReachable(from);
-        else if (running?.membership.roster.isNewcomer(from, sessions.life, lineage))
-          running.replica.reportNewcomer(from);
-      },
-      onRemoved: () => running?.membership.removed(0),
-      isReplaced: (id) => sharesAddress((running?.membership.roster ?? place).members, id),
+      onMessage: (message) => running?.core.handlers.onMessage(message),
+      onBulk: (message) => running?.core.handlers.onBulk(message),
+      onUnreachable: (id) => running?.core.handlers.onUnreachable(id),
+      onCaller: (caller, isRefused) => running?.core.handlers.onCaller(caller, isRefused),
+      onRemoved: () => running?.core.handlers.onRemoved(),
+      isReplaced: (id) => running?.core.handlers.isReplaced(id) ?? sharesAddress(place.members, id),
       members: (question) => running?.membership.answer(question) ?? null,
     },
   );
   shutdown.addLinks(transport);
   signal?.throwIfAborted();
   if (shutdown.failure !== null) throw shutdown.failure;
-  const note = new DivergenceMarker(findingPlaceOf(config), onFailure);
-  shutdown.addDiskCloser(() => note.written);
-  const parts = { config, directory, transport, machine, sessions };
-  const member = new EmbeddedMember({ ...parts, onFailure: note.onFailure });
+  const member = new EmbeddedMember({ config, directory, transport, machine, sessions, onFailure });
   running = member;
-  shutdown.addDiskCloser(() => member.replica.close());
+  const { core } = member;
+  shutdown.addDiskCloser(() => core.close());
   const onLoss = (): void => member.awaitRescue(shutdown.rescued);
-  const watch = watchFiles({ config, directory, replica: member.replica, onLoss }, (loss) => {
-    // The loss explains an earlier failure, and says where the state is.
-    shutdown.failure = loss;
-    onFailure(loss);
-  });
+  const watch = watchFiles({ ...rescueOf(config, directory, core), onLoss, onFailure }, shutdown);
   shutdown.addWatch(watch);
   closers.add(async () => member.stop(null));
   closers.add(() => member.drain());

@@ -2,14 +2,13 @@ import { parseEndpoint } from '../client/index.ts';
 import { fetchPage, Metrics } from '../doctor/index.ts';
 import { DiskError, type Io, silentLog } from '../io/index.ts';
 import { asError } from '../lib/index.ts';
+import { ConfigError, dialableUrls, formatUrl } from '../member/index.ts';
 import { STAYS_OPEN, staysOpen } from './access/first-root.ts';
 import type { ServerConfig } from './config/config.ts';
 import { returnToOwner } from './config/data-owner.ts';
 import { tlsOf } from './membership/join-tls.ts';
 import { readOwnCopy } from './repair/own-copy.ts';
-import { ConfigError, type ServerOptions } from './settings/options.ts';
-import { dialableUrls } from './settings/own-address.ts';
-import { formatUrl } from './settings/url.ts';
+import type { ServerOptions } from './settings/options.ts';
 
 const ANSWERS_WITHIN_MS = 3_000;
 

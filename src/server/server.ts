@@ -14,14 +14,20 @@ import {
   systemRandom,
 } from '../io/index.ts';
 import type { Members } from '../kv/index.ts';
+import {
+  Closers,
+  dialableUrls,
+  formatUrl,
+  MemberRemovedError,
+  Shutdown,
+  watchFiles,
+} from '../member/index.ts';
 import type { MemberId } from '../raft/index.ts';
 import { type Engines, lmdbEngines, loadLmdb, memoryEngines } from '../store/index.ts';
 import type { Asker, PeerTransport, TransportHandlers } from '../transport/index.ts';
 import { type Audit, openAudit } from './access/audit.ts';
 import { firstRootHash } from './access/root-password.ts';
 import { startAccess } from './access/start.ts';
-import { Closers } from './base/closers.ts';
-import { Shutdown } from './base/shutdown.ts';
 import { Defects } from './calls/defects.ts';
 import { checkFirstRoot } from './check-root.ts';
 import { readConfig, type ServerConfig } from './config/config.ts';
@@ -36,23 +42,21 @@ import { openDoors } from './doors/open-doors.ts';
 import { type ServiceLimits, serviceLimits } from './doors/service-limits.ts';
 import { hastenFirstElection } from './member/first-election.ts';
 import type { Member } from './member/member.ts';
-import { EmptyLifeError } from './member/older-life.ts';
 import {
-  askLinks,
   type OnCaller,
   openPeerTransport,
   tryReloadsAtPeers,
   type WaitingParts,
+  waitingLinks,
 } from './member/peer-links.ts';
-import { refusingOlder, watchFiles } from './member/rescue.ts';
+import { refusingOlder, rescueOf } from './member/rescue.ts';
 import { reportWaiting } from './member/waiting.ts';
 import { readyOf } from './member/when-ready.ts';
 import { JoinProgress } from './membership/join-progress.ts';
 import { MembersNote } from './membership/members-file.ts';
 import { findsItself } from './membership/membership.ts';
-import { MemberRemovedError } from './membership/removed.ts';
+import { EmptyLifeError } from './membership/older-life.ts';
 import { peerRequestHandler } from './membership/renewal.ts';
-import { sharesAddress } from './membership/roster.ts';
 import { type DiskTimes, diskTimes, stateTimers } from './metrics/disk.ts';
 import { watchPeers } from './metrics/peers.ts';
 import { timedDisk } from './metrics/timed-disk.ts';
@@ -75,8 +79,6 @@ import { savedEndOf } from './repair/snapshot-copies.ts';
 import { boundErrors, needErrors, pathErrors, withDefaults } from './settings/derived.ts';
 import { meantOptions } from './settings/meant-options.ts';
 import type { ServerOptions } from './settings/options.ts';
-import { dialableUrls } from './settings/own-address.ts';
-import { formatUrl } from './settings/url.ts';
 import { openTimes } from './times/open.ts';
 import { segmentBytesOf } from './upkeep/disk-space.ts';
 
@@ -343,7 +345,7 @@ async function openServer(parts: Parts): Promise<LaunchedServer> {
   shutdown.addDiskCloser(closeTimes);
   addFarewell(closers, { member, transport, drain: doors.drain, failed });
   const { dataDir } = config;
-  const watch = dataDir === null ? null : watchFiles({ io, dataDir, member }, shutdown);
+  const watch = dataDir === null ? null : watchFiles(rescueOf(member, io, dataDir), shutdown);
   shutdown.addWatch(watch);
   await watch;
 
@@ -417,7 +419,6 @@ function listHandlers(member: Member, { options, secured, io, formerNames }: Par
       (question && requests(question, asker)) ??
       encodeMembers(member.members),
     isFormer: (name: string) => formerNames.includes(name),
-    isReplaced: (id: MemberId) => sharesAddress(member.members.members, id),
   };
 }
 
@@ -430,7 +431,7 @@ function memberOptions(parts: Parts, isSettled: () => boolean) {
     engines,
     ...choices,
     mayBeRefused: () => !isSettled(),
-    openLink: askLinks(parts, choices.onCaller),
+    openLink: waitingLinks(parts, choices.onCaller),
     askCaller: askCallerPorts.bind(null, parts),
     timers: stateTimers(diskTimes),
     walLimits: { segmentBytes: segmentBytesOf(config.compaction.bytesMax) },

@@ -42,4 +42,5 @@ export type {
   StateHash,
   Transport,
   TransportHandlers,
+  TransportOptions,
 } from './types.ts';

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { DiskError } from '../io/index.ts';
 import type { MemoryDisk } from '../io/memory-disk.ts';
-import { judgeParts } from '../server/base/directory-parts.ts';
+import { judgeParts } from '../member/start/directory-parts.ts';
 import { segmentName } from './format.ts';
 import type { LogPosition, Wal, WalBatch, WalError } from './index.ts';
 import {

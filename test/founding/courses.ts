@@ -1,11 +1,11 @@
-import type { Membership } from '../../src/server/membership/membership.ts';
-import type { Heard, Plan, Seeker } from '../../src/server/membership/place.ts';
+import type { Membership } from '../../src/member/membership.ts';
+import type { Heard, Plan, Seeker } from '../../src/member/seeking/place.ts';
 import {
   firstSeekState,
   type SeekEvent,
   type SeekState,
   type SeekStep,
-} from '../../src/server/membership/seek-step.ts';
+} from '../../src/member/seeking/seek-step.ts';
 import { CLUSTER_ID, idsUpTo, noteKey, type Setup } from './model.ts';
 
 /** A plan that an empty member can carry out. */

@@ -1,12 +1,11 @@
 import type { KnownMembers, MemberRecord } from '../../src/api/index.ts';
+import * as twoFounders from '../../src/member/changes/two-founders.ts';
+import type { Membership } from '../../src/member/membership.ts';
+import { decide, type FoundingRule } from '../../src/member/seeking/place.ts';
+import { stepSeek } from '../../src/member/seeking/seek-step.ts';
+import { isSameVoters } from '../../src/member/start/ask-terms.ts';
+import { emptyStartOf, floorOf } from '../../src/member/start/floor.ts';
 import { type ConfState, type MemberId, membersOf, votersOf } from '../../src/raft/index.ts';
-import { isSameVoters } from '../../src/server/membership/ask-terms.ts';
-import type { Membership } from '../../src/server/membership/membership.ts';
-import { decide } from '../../src/server/membership/place.ts';
-import { stepSeek } from '../../src/server/membership/seek-step.ts';
-import * as twoFounders from '../../src/server/membership/two-founders.ts';
-import { emptyStartOf, floorOf } from '../../src/server/recovery/floor.ts';
-import type { FoundingRule } from '../../src/server/settings/options.ts';
 
 /** The production rules that the search runs. A test replaces one to see what it prevents. */
 export const RULES = { decide, stepSeek, emptyStartOf, floorOf, isSameVoters, ...twoFounders };

@@ -1,10 +1,9 @@
 import { expect, test } from 'vitest';
 import { slow } from '../../src/io/testing/tiers.ts';
 import { SEED, sized } from '../../src/io/testing/variables.ts';
+import { FOUNDING_RULES, type Plan } from '../../src/member/seeking/place.ts';
+import type { SeekEvent, SeekStep } from '../../src/member/seeking/seek-step.ts';
 import { votersOf } from '../../src/raft/index.ts';
-import type { Plan } from '../../src/server/membership/place.ts';
-import type { SeekEvent, SeekStep } from '../../src/server/membership/seek-step.ts';
-import { FOUNDING_RULES } from '../../src/server/settings/options.ts';
 import { RULES, type Rules, type Setup } from './model.ts';
 import { LOST_WRITE, SECOND_CLUSTER, search } from './search.ts';
 

@@ -1,7 +1,7 @@
+import type { Membership } from '../../src/member/membership.ts';
+import type { Plan, Seeker } from '../../src/member/seeking/place.ts';
+import type { Answer, Answers } from '../../src/member/start/ask-terms.ts';
 import type { MemberId } from '../../src/raft/index.ts';
-import type { Answer, Answers } from '../../src/server/membership/ask-terms.ts';
-import type { Membership } from '../../src/server/membership/membership.ts';
-import type { Plan, Seeker } from '../../src/server/membership/place.ts';
 import { type Course, coursesOf } from './courses.ts';
 import {
   confKey,

@@ -3,7 +3,7 @@ import { connect, constants } from 'node:http2';
 import { afterEach, expect, test, vi } from 'vitest';
 import { findFreePorts } from '../../src/cli/cluster/index.ts';
 import { changeMembers, fetchMembers } from '../../src/client/index.ts';
-import { FileWatch } from '../../src/server/base/file-watch.ts';
+import { FileWatch } from '../../src/member/rescue/file-watch.ts';
 import type { Server } from '../../src/server/index.ts';
 import { Members } from '../../src/server/testing/members.ts';
 

@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, expect, test, vi } from 'vitest';
 import { SEED, sized, UPDATE_GOLDEN } from '../../src/io/testing/variables.ts';
-import * as asking from '../../src/server/membership/ask-terms.ts';
-import * as seeking from '../../src/server/membership/seek.ts';
+import * as seeking from '../../src/member/seeking/seek.ts';
+import * as asking from '../../src/member/start/ask-terms.ts';
 import { type Change, combinations, copySparse } from './directories.ts';
 import { HOSTS, type Host } from './hosts.ts';
 

@@ -2,8 +2,8 @@ import { expect, test } from 'vitest';
 import { slow } from '../../io/testing/tiers.ts';
 import { fixedSeeds, seedsOr, sized } from '../../io/testing/variables.ts';
 import { Prng } from '../../lib/index.ts';
-import type { Answer } from '../../server/membership/ask-terms.ts';
-import { floorOf } from '../../server/recovery/floor.ts';
+import type { Answer } from '../../member/start/ask-terms.ts';
+import { floorOf } from '../../member/start/floor.ts';
 import type { MemberId } from '../index.ts';
 import { Cluster } from './cluster.ts';
 

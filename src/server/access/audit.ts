@@ -1,6 +1,7 @@
 import { GRPC_STATUS } from '../../grpc/index.ts';
 import { absolutePath, type Clock, type Io, type Log, type LogFields } from '../../io/index.ts';
 import { LineSink } from '../../io/lines/index.ts';
+import { ConfigError } from '../../member/index.ts';
 import {
   AUDIT_LEVELS,
   type AuditEntry,
@@ -8,7 +9,6 @@ import {
   type AuditOutput,
   type AuditRecord,
 } from '../settings/audit-entry.ts';
-import { ConfigError } from '../settings/options.ts';
 
 /** Takes a record of every call, and keeps those that its level asks for. */
 export interface Audit {

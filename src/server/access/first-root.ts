@@ -17,8 +17,8 @@ import {
   type Timer,
 } from '../../io/index.ts';
 import { asError, deferred } from '../../lib/index.ts';
+import { ConfigError } from '../../member/index.ts';
 import type { LocalState, MemberRequests } from '../member/faces.ts';
-import { ConfigError } from '../settings/options.ts';
 import { askBarrier } from './barrier.ts';
 
 /*

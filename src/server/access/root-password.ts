@@ -1,6 +1,7 @@
 import { randomInt } from 'node:crypto';
+import { ConfigError } from '../../member/index.ts';
 import { PASSWORD_COST } from '../base/password-cost.ts';
-import { ConfigError, type ServerOptions } from '../settings/options.ts';
+import type { ServerOptions } from '../settings/options.ts';
 import { importBcrypt } from './bcrypt.ts';
 import { readRootFile, readRootHash } from './first-root.ts';
 

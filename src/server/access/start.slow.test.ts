@@ -1,7 +1,7 @@
 import { afterEach, expect, test } from 'vitest';
 import { memoryDisk, silentLog, systemClock, systemRandom } from '../../io/index.ts';
+import { Closers } from '../../member/closers.ts';
 import { memoryEngines } from '../../store/index.ts';
-import { Closers } from '../base/closers.ts';
 import { resolveConfig } from '../config/config.ts';
 import { Member } from '../member/member.ts';
 import { startAccess } from './start.ts';

@@ -1,13 +1,12 @@
 import { decodeAnswer, encodeCall, KvError } from '../../api/index.ts';
 import type { Io } from '../../io/index.ts';
 import { deferred } from '../../lib/index.ts';
-import type { Closers } from '../base/closers.ts';
+import { type Closers, ConfigError } from '../../member/index.ts';
 import type { ServerConfig } from '../config/config.ts';
 import type { SecuredPorts } from '../config/secured-ports.ts';
 import type { TokenSettings } from '../config/token-settings.ts';
 import { publicHostRefusal } from '../config/trusted-callers.ts';
 import type { Member } from '../member/member.ts';
-import { ConfigError } from '../settings/options.ts';
 import { CONFIRMATION } from './barrier.ts';
 import { reportExposure } from './exposure.ts';
 import { FirstRoot } from './first-root.ts';

@@ -16,7 +16,7 @@ import {
 } from '../../io/index.ts';
 import { Authority, type Issued, type Wanted } from '../../io/testing/authority.ts';
 import { deferred } from '../../lib/index.ts';
-import { Closers } from '../base/closers.ts';
+import { Closers } from '../../member/closers.ts';
 import { testMember } from '../calls/testing/member.ts';
 import { networkOf } from '../member/peer-links.ts';
 import type { ClientTlsOptions, PeerTlsOptions } from '../settings/options.ts';

@@ -1,7 +1,7 @@
 import { systemDisk } from '../../io/index.ts';
+import { ConfigError, parseUrl } from '../../member/index.ts';
 import { boundErrors, givenRows, needErrors } from '../settings/derived.ts';
-import { ConfigError, type ServerOptions } from '../settings/options.ts';
-import { parseUrl } from '../settings/url.ts';
+import type { ServerOptions } from '../settings/options.ts';
 import { readConfig } from './config.ts';
 import { resolveTls } from './tls.ts';
 import { resolveAccess } from './token-settings.ts';

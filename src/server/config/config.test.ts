@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { ConfigError, type ServerOptions } from '../settings/options.ts';
+import { ConfigError } from '../../member/config-error.ts';
+import type { ServerOptions } from '../settings/options.ts';
 import { resolveConfig } from './config.ts';
 
 const CLUSTER = [

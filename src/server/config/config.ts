@@ -1,25 +1,32 @@
 import { type BlockList, isIPv6 } from 'node:net';
 import { dirname, join } from 'node:path';
 import { type Disk, DiskError, realPath, systemDisk } from '../../io/index.ts';
+import {
+  bindAddress,
+  ConfigError,
+  type ConfiguredMember,
+  type FoundingRule,
+  formatUrl,
+  IPV4_LOOPBACK,
+  isAnyHost,
+  isLoopback,
+  isPeerUrl,
+  type ListSource,
+  localhostAddress,
+  type Membership,
+  parseUrl,
+  type UrlAddress,
+} from '../../member/index.ts';
 import type { ConfState, MemberId } from '../../raft/index.ts';
 import type { CompactionLimits, ReplicaTiming } from '../../replica/index.ts';
 import type { Peer } from '../../transport/index.ts';
 import { readWalOwner, type WalIdentity } from '../../wal/index.ts';
-import type { ListSource } from '../base/directory-parts.ts';
 import { listedPlaces, namedPeerUrls } from '../membership/listed-addresses.ts';
 import { readMembership } from '../membership/members-file.ts';
-import {
-  type ConfiguredMember,
-  type Membership,
-  ownPeerUrls,
-  type StoredMembership,
-  settleMembership,
-} from '../membership/membership.ts';
+import { ownPeerUrls, type StoredMembership, settleMembership } from '../membership/membership.ts';
 import { type FilledOptions, SERVER_DEFAULTS, withDefaults } from '../settings/derived.ts';
 import { privateNetworksAnd } from '../settings/networks.ts';
-import { ConfigError, type FoundingRule, type ServerOptions } from '../settings/options.ts';
-import { IPV4_LOOPBACK, isAnyHost, isLoopback, localhostAddress } from '../settings/own-address.ts';
-import { bindAddress, formatUrl, isPeerUrl, parseUrl, type UrlAddress } from '../settings/url.ts';
+import type { ServerOptions } from '../settings/options.ts';
 import type { AutoCompactionPolicy } from '../upkeep/ages.ts';
 import { withExclusivePorts } from './exclusive-ports.ts';
 import { checkPreferred } from './preferred-names.ts';

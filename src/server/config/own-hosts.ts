@@ -1,6 +1,5 @@
 import type { MemberRecord } from '../../api/index.ts';
-import { isAnyHost } from '../settings/own-address.ts';
-import { parseUrl, type UrlAddress } from '../settings/url.ts';
+import { isAnyHost, parseUrl, type UrlAddress } from '../../member/index.ts';
 import type { ServerConfig } from './config.ts';
 
 /* The hosts under which others call this member. Its certificates must cover them. */

@@ -1,6 +1,5 @@
 import { withoutLogin } from '../../lib/index.ts';
-import { problemOfName } from '../membership/membership.ts';
-import { ConfigError } from '../settings/options.ts';
+import { ConfigError, problemOfName } from '../../member/index.ts';
 
 const FLAG = '--preferred-leaders';
 const ADVICE = 'give the --name of each member, with commas between them';

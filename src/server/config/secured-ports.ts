@@ -1,7 +1,6 @@
 import type { AllowedNames, CertificateRole, Io, TlsMaterial } from '../../io/index.ts';
 import { assert } from '../../lib/index.ts';
-import type { Closers } from '../base/closers.ts';
-import type { UrlAddress } from '../settings/url.ts';
+import type { Closers, UrlAddress } from '../../member/index.ts';
 import { sharedAuthorities, sharedAuthorityWarning } from './shared-authority.ts';
 import { openPortTls, type PortTls, type ServerTls } from './tls.ts';
 

@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, expect, test } from 'vitest';
 import { type Io, silentLog, systemClock } from '../../io/index.ts';
 import { Authority } from '../../io/testing/authority.ts';
-import { Closers } from '../base/closers.ts';
+import { Closers } from '../../member/closers.ts';
 import { resolveConfig } from './config.ts';
 import { openSecured } from './secured-ports.ts';
 import { admissionRefusal, sharedAuthorityWarning } from './shared-authority.ts';

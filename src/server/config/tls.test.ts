@@ -21,13 +21,9 @@ import { Authority } from '../../io/testing/authority.ts';
 import { expectMode } from '../../io/testing/files.ts';
 import { slow } from '../../io/testing/tiers.ts';
 import { TLS_LIMITS } from '../../io/tls/limits.ts';
+import { ConfigError } from '../../member/config-error.ts';
 import { type Server, startServer } from '../server.ts';
-import {
-  type ClientTlsOptions,
-  ConfigError,
-  type PeerTlsOptions,
-  type ServerOptions,
-} from '../settings/options.ts';
+import type { ClientTlsOptions, PeerTlsOptions, ServerOptions } from '../settings/options.ts';
 import { resolveConfig } from './config.ts';
 import { resolveTls } from './tls.ts';
 

@@ -15,14 +15,9 @@ import {
   type TlsProtocol,
   tlsProtocol,
 } from '../../io/index.ts';
-import {
-  type ClientTlsOptions,
-  ConfigError,
-  type PeerTlsOptions,
-  type ServerOptions,
-} from '../settings/options.ts';
+import { ConfigError, parseUrl } from '../../member/index.ts';
+import type { ClientTlsOptions, PeerTlsOptions, ServerOptions } from '../settings/options.ts';
 import { SETTINGS } from '../settings/table.ts';
-import { parseUrl } from '../settings/url.ts';
 import type { ServerConfig } from './config.ts';
 import { ownClientHosts, ownPeerHosts } from './own-hosts.ts';
 

@@ -1,10 +1,11 @@
 import { createPublicKey, type KeyObject } from 'node:crypto';
+import { ConfigError } from '../../member/index.ts';
 import { PASSWORD_COST } from '../base/password-cost.ts';
 import { type JwtKeys, SIGN_METHODS, type SignMethod } from '../jwt/jwt.ts';
 import { allowsMethod } from '../jwt/jwt-pss.ts';
 import { readPrivateKey, readPublicKey, readSecret } from '../jwt/key-files.ts';
 import { withDefaults } from '../settings/derived.ts';
-import { ConfigError, type JwtOptions, type ServerOptions } from '../settings/options.ts';
+import type { JwtOptions, ServerOptions } from '../settings/options.ts';
 
 /** How tokens are signed and checked. */
 export interface JwtSettings extends JwtKeys {

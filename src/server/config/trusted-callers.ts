@@ -1,10 +1,16 @@
 import { type BlockList, isIP } from 'node:net';
 import { type Address, type Clock, hostLookup } from '../../io/index.ts';
-import type { ConfiguredMember } from '../membership/membership.ts';
+import {
+  type ConfiguredMember,
+  formatUrl,
+  isAnyHost,
+  isLoopback,
+  isPeerUrl,
+  parseUrl,
+  type UrlAddress,
+} from '../../member/index.ts';
 import { isIn, privateNetworksAnd } from '../settings/networks.ts';
 import type { ServerOptions } from '../settings/options.ts';
-import { isAnyHost, isLoopback } from '../settings/own-address.ts';
-import { formatUrl, isPeerUrl, parseUrl, type UrlAddress } from '../settings/url.ts';
 import type { ServerConfig } from './config.ts';
 import { ownPeerHosts } from './own-hosts.ts';
 

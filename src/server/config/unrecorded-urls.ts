@@ -1,8 +1,14 @@
 import { isIP } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import type { MemberRecord } from '../../api/index.ts';
-import { isAnyHost, ownAddress } from '../settings/own-address.ts';
-import { formatUrl, maybeSamePlace, parseUrl, type UrlAddress } from '../settings/url.ts';
+import {
+  formatUrl,
+  isAnyHost,
+  maybeSamePlace,
+  ownAddress,
+  parseUrl,
+  type UrlAddress,
+} from '../../member/index.ts';
 import type { ServerConfig } from './config.ts';
 
 type Own = Pick<ServerConfig, 'memberId' | 'listenPeers' | 'namedPeerUrls'>;

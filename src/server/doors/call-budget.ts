@@ -1,6 +1,6 @@
 import { AnonymousShare, MemoryBudget } from '../../grpc/index.ts';
 import { type Clock, type Io, LogThrottle } from '../../io/index.ts';
-import type { Closers } from '../base/closers.ts';
+import type { Closers } from '../../member/index.ts';
 import { CALL_LIMITS, heldBytesMax } from '../calls/limits.ts';
 import type { Member } from '../member/member.ts';
 import { type BudgetName, Shortages } from '../metrics/shortages.ts';

@@ -1,10 +1,9 @@
 import { type ExchangeHost, http2Exchange, nodeExchange } from '../../gateway/index.ts';
 import { createGrpcServer } from '../../grpc/index.ts';
 import type { Io } from '../../io/index.ts';
-import type { Closers } from '../base/closers.ts';
+import type { Closers, UrlAddress } from '../../member/index.ts';
 import type { ServerConfig } from '../config/config.ts';
 import type { DoorTls } from '../config/secured-ports.ts';
-import type { UrlAddress } from '../settings/url.ts';
 import { openDoor } from './door.ts';
 import { createHttpHandler, type HttpHandlerOptions } from './http.ts';
 

@@ -1,21 +1,18 @@
 import type { Alarm, Reply } from '../../api/index.ts';
 import type { Pace } from '../../io/index.ts';
+import type { MemberCore } from '../../member/index.ts';
 import { type MemberId, membersOf } from '../../raft/index.ts';
-import type { Replica } from '../../replica/index.ts';
 import type { StoreError } from '../../store/index.ts';
-import type { Transport } from '../../transport/index.ts';
 import type { WalRecovery } from '../../wal/index.ts';
-import type { Roster } from '../membership/roster.ts';
-import { reportedVoters } from '../membership/two-founders.ts';
+import { Founding, mayJoinAnyLife } from '../membership/founding.ts';
+import { OlderLife } from '../membership/older-life.ts';
 import type { MemberState } from '../state/state.ts';
 import { DiskSpace } from '../upkeep/disk-space.ts';
 import { Divergence } from '../upkeep/divergence.ts';
 import { Housekeeping } from '../upkeep/housekeeping.ts';
 import { Room } from '../upkeep/room.ts';
 import { Scrub } from '../upkeep/scrub.ts';
-import { Founding, mayJoinAnyLife } from './founding.ts';
 import { boundsOf, type MemberOptions } from './member-options.ts';
-import { OlderLife } from './older-life.ts';
 import { PreferredLeaders } from './preferred-leaders.ts';
 
 export interface TaskParts {
@@ -23,17 +20,10 @@ export interface TaskParts {
   readonly pacer: Pace;
   readonly state: MemberState;
   readonly recovery: WalRecovery;
-  readonly replica: Replica;
-  readonly roster: Roster;
-  /** Null until the member is connected. */
-  readonly transport: () => Transport | null;
-  readonly isConnected: (memberId: MemberId) => boolean;
+  readonly core: MemberCore;
   readonly hasHadLeader: () => boolean;
-  /** Missing members that an operator is removing or replacing now. */
-  readonly givenUp: () => readonly MemberId[];
   readonly execute: (command: Uint8Array, reply: Reply) => void;
   readonly forward: (command: Uint8Array, reply: Reply) => void;
-  readonly handOver: (mayLead: (memberId: MemberId) => boolean) => Promise<void>;
   /** These two stop the member. After damage, no later start may use the state. */
   readonly onDamage: (finding: StoreError) => void;
   readonly onEmptyLife: (error: Error) => void;
@@ -129,31 +119,33 @@ export class BackgroundTasks {
 }
 
 /** The other voters that this member reaches, and that would be cut off if `heir` led. */
-function strandedBy(heir: MemberId, { transport, isConnected }: TaskParts): readonly MemberId[] {
-  return transport()?.lineageOf(heir)?.unreached?.filter(isConnected) ?? [];
+function strandedBy(heir: MemberId, { core }: TaskParts): readonly MemberId[] {
+  return core.transport?.lineageOf(heir)?.unreached?.filter((id) => core.isConnected(id)) ?? [];
 }
 
 /** The dependencies that most tasks share. */
-function commonOf({ options, state, replica, transport }: TaskParts) {
+function commonOf({ options, state, core }: TaskParts) {
   return {
     ...options.io,
     memberId: options.config.memberId,
     state,
-    leads: () => replica.status().role === 'leader',
+    leads: () => core.replica.status().role === 'leader',
+    isConnected: (id: MemberId) => core.isConnected(id),
     isDiskFull: () => state.lacksRoom,
-    lineageOf: (id: MemberId) => transport()?.lineageOf(id) ?? null,
+    lineageOf: (id: MemberId) => core.transport?.lineageOf(id) ?? null,
   };
 }
 
 function openDivergence(parts: TaskParts, advance: () => void): Divergence {
-  const { state, replica, transport, onDamage } = parts;
+  const { state, core, onDamage } = parts;
+  const { replica } = core;
   return new Divergence({
     ...commonOf(parts),
     get voters() {
       return replica.confState.voters;
     },
     stateHash: () => state.machine.stateHash(),
-    send: (message) => transport()?.sendBulk(message),
+    send: (message) => core.transport?.sendBulk(message),
     isLogConfirmed: () => replica.isConfirmed,
     advance,
     onDiverged: onDamage,
@@ -182,7 +174,8 @@ function openHousekeeping(
   parts: TaskParts,
   { disk, room }: Pick<BackgroundTasks, 'disk' | 'room'>,
 ): Housekeeping {
-  const { options, replica, execute, forward, onDamage } = parts;
+  const { options, execute, forward, onDamage } = parts;
+  const { replica } = parts.core;
   const common = commonOf(parts);
   return new Housekeeping({
     ...common,
@@ -201,12 +194,12 @@ function openHousekeeping(
 }
 
 function openFounding(parts: TaskParts, disk: DiskSpace): Founding {
-  const { options, state, recovery, replica, transport, givenUp } = parts;
-  const { memberId } = options.config;
+  const { options, state, recovery, core } = parts;
+  const { replica, memberId } = core;
   return new Founding({
     ...commonOf(parts),
     others: () => membersOf(replica.confState).filter((id) => id !== memberId),
-    voters: () => reportedVoters(replica.confState, memberId),
+    voters: () => core.voters,
     isEmpty: mayJoinAnyLife(recovery, { memberId, durableIndex: state.durable.index }),
     saveCommitIndex: (done) => replica.saveCommitIndex(done),
     revision: () => state.machine.revision,
@@ -214,13 +207,12 @@ function openFounding(parts: TaskParts, disk: DiskSpace): Founding {
     get holdsLevel() {
       return options.config.holdsLevel || options.mayBeRefused?.();
     },
-    givenUp,
-    isConnected: parts.isConnected,
-    handOver: (mayLead) => void parts.handOver(mayLead),
+    givenUp: () => core.changes.givenUp,
+    handOver: (mayLead) => void core.handOver(mayLead),
     // The last entry of a new leader is its own empty one.
     isCurrent: () => state.appliedIndex + 1 >= replica.status().lastIndex,
     tell(lineage) {
-      transport()?.setLineage(lineage);
+      core.transport?.setLineage(lineage);
       if (lineage.life?.isProvisional === false) options.onLife?.(lineage.life.id);
     },
     propose: (command, done) => replica.propose(command, done),
@@ -228,19 +220,19 @@ function openFounding(parts: TaskParts, disk: DiskSpace): Founding {
 }
 
 function openRoom(parts: TaskParts): Room {
-  const { options, replica, roster, isConnected, handOver } = parts;
+  const { options, core } = parts;
   return new Room({
     ...commonOf(parts),
     ...options.config.timing,
-    confState: () => replica.confState,
-    nameOf: (id) => roster.nameOf(id),
-    isConnected,
-    handOver,
+    confState: () => core.replica.confState,
+    nameOf: (id) => core.roster.nameOf(id),
+    handOver: (mayLead) => core.handOver(mayLead),
   });
 }
 
 function openPreference(parts: TaskParts, tasks: BackgroundTasks): PreferredLeaders {
-  const { options, replica, roster, transport, handOver } = parts;
+  const { options, core } = parts;
+  const { replica, roster } = core;
   const { memberId, name, timing, preferredLeaders: names = [] } = options.config;
   return new PreferredLeaders({
     ...options.io,
@@ -250,26 +242,26 @@ function openPreference(parts: TaskParts, tasks: BackgroundTasks): PreferredLead
     tickMs: timing.tickMs,
     replica,
     members: () => roster.members,
-    connectedPeers: () => transport()?.connectedPeers() ?? [],
-    isDiskFull: (id) => transport()?.lineageOf(id)?.lacksRoom === true,
-    prefersOthers: (id) => transport()?.peerInfo(id)?.prefersOthers === true,
+    connectedPeers: () => core.transport?.connectedPeers() ?? [],
+    isDiskFull: (id) => core.transport?.lineageOf(id)?.lacksRoom === true,
+    prefersOthers: (id) => core.transport?.peerInfo(id)?.prefersOthers === true,
     strandedBy: (id) => strandedBy(id, parts).map((each) => roster.nameOf(each)),
     disagreeing: () => tasks.divergence.disagreeing,
     skip: () => tasks.housekeeping.skip(),
-    handOver,
+    handOver: (mayLead) => core.handOver(mayLead),
   });
 }
 
 function openOlderLife(parts: TaskParts): OlderLife {
-  const { options, recovery, replica, roster, transport, onEmptyLife } = parts;
+  const { options, recovery, core, onEmptyLife } = parts;
   return new OlderLife({
     ...commonOf(parts),
     clusterId: options.config.clusterId,
     hasJoined: options.config.isRecorded === true || recovery.rejoinFloorTerm !== null,
-    members: () => roster.members,
-    hasGreeted: (id) => (transport()?.peerInfo(id) ?? null) !== null,
+    members: () => core.roster.members,
+    hasGreeted: (id) => (core.transport?.peerInfo(id) ?? null) !== null,
     hasHadLeader: parts.hasHadLeader,
-    isIdle: () => replica.status().parked === 0,
+    isIdle: () => core.replica.status().parked === 0,
     askCaller: options.askCaller ?? (async () => null),
     onEmpty: onEmptyLife,
   });

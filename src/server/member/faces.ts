@@ -10,11 +10,11 @@ import type {
 import type { DatabaseFile } from '../../etcd/file/index.ts';
 import type { NeededFile } from '../../io/index.ts';
 import { isDeliberate, type KvStateMachine, StateView } from '../../kv/index.ts';
+import { isCatchingUp } from '../../member/index.ts';
 import type { Replica } from '../../replica/index.ts';
 import type { EngineImage, EngineUsage } from '../../store/index.ts';
 import type { MemberInfo, Transport } from '../../transport/index.ts';
 import type { Wal } from '../../wal/index.ts';
-import { isCatchingUp } from '../base/directory-parts.ts';
 import type { EntryCursor } from '../snapshots/entries.ts';
 import type { MemberState } from '../state/state.ts';
 import type { Forwarder } from './forwarder.ts';
@@ -95,8 +95,6 @@ export interface MemberAdministration {
   files(): readonly NeededFile[];
   /** The end and the terms of its log, and whether it holds all that the member has promised. */
   logEnd(): ReturnType<typeof logEndOf>;
-  /** Stops acknowledging, for good. The state stays open. */
-  halt(): void;
 }
 
 export interface FaceParts {

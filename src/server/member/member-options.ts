@@ -8,12 +8,11 @@ import {
 } from '../../api/index.ts';
 import type { Io } from '../../io/index.ts';
 import type { Members } from '../../kv/index.ts';
+import { baseOf, type MarkerLocation, mismatchError } from '../../member/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import type { Engines } from '../../store/index.ts';
 import type { Caller } from '../../transport/index.ts';
 import { openWal, type Wal, type WalLimits, type WalRecovery } from '../../wal/index.ts';
-import { mismatchError } from '../base/directory-parts.ts';
-import type { MarkerLocation } from '../base/divergence-marker.ts';
 import type { ServerConfig } from '../config/config.ts';
 import { SERVER_DEFAULTS } from '../settings/derived.ts';
 import type { MemberState, MemberStateOptions, StateTimers } from '../state/state.ts';
@@ -117,7 +116,7 @@ export async function openLog(
     directory,
     identity: { clusterId: config.clusterId, memberId: config.memberId },
     confState: config.confState,
-    base: index === 0 ? null : { index, term },
+    base: baseOf(state.durable),
     check: (outline) => {
       const { mismatch } = judgeMember(config, statePartOf(state), outline);
       if (mismatch !== null) throw mismatchError(mismatch, directory);

@@ -1,10 +1,10 @@
 import { type Alarm, alarmNames, type LeaderHint, type MemberStatus } from '../../api/index.ts';
+import type { Awaited } from '../../member/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import type { Replica } from '../../replica/index.ts';
 import { VERSION } from '../base/version.ts';
-import type { Awaited } from '../membership/missing-founders.ts';
+import { knownLife } from '../membership/founding.ts';
 import type { MemberState } from '../state/state.ts';
-import { knownLife } from './founding.ts';
 import type { MemberOptions } from './member-options.ts';
 
 export interface MemberStatusParts {

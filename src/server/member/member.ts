@@ -5,19 +5,17 @@ import type {
   LeaderHint,
   MemberStatus,
 } from '../../api/index.ts';
-import { Pacer, type Timer } from '../../io/index.ts';
+import { Pacer } from '../../io/index.ts';
 import type { OperationTally } from '../../kv/index.ts';
 import { deferred, rethrow } from '../../lib/index.ts';
+import { MemberCore, MemberRemovedError, removalOf } from '../../member/index.ts';
 import type { MemberId } from '../../raft/index.ts';
-import { type ReadIndexes, Replica, type ReplicaStatus } from '../../replica/index.ts';
+import type { ReadIndexes, Replica, ReplicaStatus } from '../../replica/index.ts';
 import type { StoreError } from '../../store/index.ts';
 import type { Lineage, Transport, TransportHandlers } from '../../transport/index.ts';
 import type { Wal } from '../../wal/index.ts';
 import type { WatchHub } from '../../watch/index.ts';
-import { DivergenceMarker } from '../base/divergence-marker.ts';
-import type { MemberChanges } from '../membership/member-changes.ts';
-import { MemberRemovedError, removalOf, stayMs } from '../membership/removed.ts';
-import { Roster } from '../membership/roster.ts';
+import { refuseHeldFounding } from '../membership/founding.ts';
 import { Bystanders } from '../state/bystanders.ts';
 import { MemberState } from '../state/state.ts';
 import { accessView } from './access-view.ts';
@@ -35,8 +33,6 @@ import {
 } from './faces.ts';
 import { MemberFeed } from './feed.ts';
 import type { Forwarder } from './forwarder.ts';
-import { refuseHeldFounding } from './founding.ts';
-import { handOver } from './hand-over.ts';
 import { HeldCommands } from './held-commands.ts';
 import {
   directoryOf,
@@ -47,9 +43,7 @@ import {
 } from './member-options.ts';
 import { MemberSnapshots, type OpenedSnapshot } from './member-snapshots.ts';
 import { memberStatus } from './member-status.ts';
-import { openForwarder, replicaOptionsOf } from './on-transport.ts';
-import { openChanges } from './open-changes.ts';
-import { peerHandlers } from './peer-handlers.ts';
+import { changeRules, guardedHandlers, mayHaveGrown, openForwarder } from './on-core.ts';
 import {
   type ClerkSupport,
   createService,
@@ -65,6 +59,7 @@ import { openWatchHub } from './watch-hub.ts';
  * around it, a simulator puts something else there.
  */
 export class Member {
+  readonly core: MemberCore;
   readonly requests: MemberRequests;
   readonly clerks: ClerkSupport;
   readonly state: LocalState;
@@ -82,28 +77,17 @@ export class Member {
   readonly #options: MemberOptions;
   readonly #wal: Wal;
   readonly #replica: Replica;
-  readonly #finding: DivergenceMarker;
   readonly #state: MemberState;
   readonly #tasks: BackgroundTasks;
   readonly bystanders: Bystanders;
   readonly #beats: Beats;
-  readonly #roster: Roster;
-  readonly #changes: MemberChanges;
   readonly #snapshots: MemberSnapshots;
   readonly #service: MemberService;
   readonly #forwarder: Forwarder;
   /** Reports the error and stops the member. */
   readonly #stopFor: (error: Error) => void;
-  /** Like `#stopFor`, for a removal, which is not a failure. */
-  readonly #onRemoved: (error: MemberRemovedError) => void;
   readonly #ready = deferred<void>();
-  #transport: Transport | null = null;
   #closing: Promise<void> | null = null;
-  /** Set while this member waits for another one to take over. */
-  #handingOver: Promise<void> | null = null;
-  #look: Timer | null = null;
-  /** Set when this member was removed: it ends in a moment. */
-  #leaving: Timer | null = null;
   #leader: MemberId | null = null;
   #leaderChanges = 0;
   /** When it lost its leader; null while it has one, and after the warning. */
@@ -124,40 +108,17 @@ export class Member {
       io.log.error(`this member stops: ${error.message}`);
       onFailure(error);
     };
-    this.#onRemoved = onFailure;
-    this.#finding = new DivergenceMarker(findingPlaceOf(options), onFailure);
-    this.#replica = new Replica({
-      ...replicaOptionsOf(options, state, () => this.#transport),
-      wal,
-      stateMachine: state,
-      pacer,
-      isNewcomer: (id) => this.#roster.isNewcomer(id, state.machine.life?.id ?? null),
-      rankHeirs: (successors) => this.#tasks.preference.ranked(successors),
-      onChange: (status) => this.#reportChange(status),
-      onBehind: (reads) => this.#lookBehind(reads),
-      onConfiguration: () => this.#tasks.founding.tellPeers(),
-      onFailure: this.#finding.onFailure,
-    });
+    this.core = this.#openCore(onFailure);
+    this.#replica = this.core.replica;
     this.bystanders = new Bystanders(this.#replica, state);
     this.#beats = new Beats(this.#replica, io.clock);
     this.held = new HeldCommands(this.#replica, io.clock);
-    this.#roster = this.#openRoster();
     this.#tasks = this.#openTasks();
     const parts = this.#serviceParts();
     const feed = new MemberFeed(parts);
-    this.#changes = openChanges({
-      options,
-      service: parts,
-      state,
-      roster: this.#roster,
-      transport: () => this.#transport,
-      isConnected: (id) => this.#isConnected(id),
-      handOver: () => this.handOver(),
-      awaited: () => this.#tasks.founding.awaited,
-    });
     this.hub = openWatchHub(state, feed, { ...options, pacer });
     this.#service = createService(parts, this.hub);
-    this.#forwarder = openForwarder(options, parts, state, () => this.#transport);
+    this.#forwarder = openForwarder(options, parts, state, this.core);
     this.clerks = supportClerks(parts, this.#service, this.#forwarder, this.#beats);
     this.#snapshots = new MemberSnapshots({
       pacer,
@@ -173,15 +134,63 @@ export class Member {
     this.administration = this.#administration();
     this.access = accessView(state, () => this.#replica.logTimeMs());
     this.#followState(feed);
-    this.handlers = this.#peerHandlers(parts);
-    this.#lookAgain();
+    this.handlers = guardedHandlers(options, this.core, this.#tasks, this.#stopFor);
+    this.core.keepLooking(() => {
+      this.#tasks.look();
+      this.#warnIfLeaderless();
+    });
+  }
+
+  #openCore(onFailure: (error: Error) => void): MemberCore {
+    const [options, state] = [this.#options, this.#state];
+    const { config, io } = options;
+    return new MemberCore({
+      config,
+      io,
+      first: firstRecords(options),
+      replica: {
+        wal: this.#wal,
+        stateMachine: state,
+        pacer: this.pacer,
+        compaction: config.compaction ?? {},
+        rankHeirs: (successors) => this.#tasks.preference.ranked(successors),
+        onChange: (status) => this.#reportChange(status),
+        onBehind: (reads) => this.#lookBehind(reads),
+        onConfiguration: () => this.#tasks.founding.tellPeers(),
+        onFailure,
+      },
+      facts: {
+        members: () => state.machine.members,
+        life: () => state.machine.life?.id ?? null,
+        appliedTerm: () => state.appliedTerm,
+      },
+      rules: changeRules(options, {
+        state,
+        core: () => this.core,
+        service: () => this.#serviceParts(),
+        awaited: () => this.#tasks.founding.awaited,
+      }),
+      findingPlace: findingPlaceOf(options),
+      mayHaveGrown: mayHaveGrown(options, state),
+      rankSuccessors: (successors) => this.#tasks.ranked(successors),
+      onBulk: (message) =>
+        message.type === 'stateHash'
+          ? this.#tasks.divergence.receive(message)
+          : this.#forwarder.receive(message),
+      onMembers: (members) => options.onMembers?.(members),
+      onRemoved: () => this.#forwarder.settle(...removalOf(config.memberId)),
+      onLeave: () => {
+        this.#forwarder.refuseNew();
+        onFailure(new MemberRemovedError(config.name, config.dataDir));
+      },
+    });
   }
 
   #followState(feed: MemberFeed): void {
     this.#state.onAnswers = (batch, answers) => this.#forwarder.computed(batch, answers);
     this.#state.onApplied = (index) => {
       this.#tasks.applied(index);
-      this.#roster.afterApply();
+      this.core.roster.afterApply();
       feed.applied();
       this.#forwarder.applied(index);
     };
@@ -190,31 +199,6 @@ export class Member {
   #lookBehind(reads: ReadIndexes): void {
     this.#beats.noteBehind();
     this.bystanders.look(reads);
-  }
-
-  #peerHandlers(parts: ServiceParts): TransportHandlers {
-    return peerHandlers({
-      service: parts,
-      config: this.#options.config,
-      replica: this.#replica,
-      tasks: this.#tasks,
-      forwarder: this.#forwarder,
-      transport: () => this.#transport,
-      isNewcomer: ({ from, lineage }) =>
-        this.#roster.isNewcomer(from, this.#state.machine.life?.id ?? null, lineage),
-      onEmpty: this.#stopFor,
-      onRemoved: () => this.#removed(0),
-    });
-  }
-
-  /** Schedules the background work. */
-  #lookAgain(): void {
-    this.#look = this.#options.io.clock.setTimer(this.#changes.lookAfterMs, () => {
-      this.#changes.look();
-      this.#lookAgain();
-      this.#tasks.look();
-      this.#warnIfLeaderless();
-    });
   }
 
   /** Each hand-over leaves the cluster without a leader for a moment, which is no fault. */
@@ -233,39 +217,12 @@ export class Member {
       options: this.#options,
       state: this.#state,
       recovery: this.#wal.recovery,
-      replica: this.#replica,
-      roster: this.#roster,
-      transport: () => this.#transport,
-      isConnected: (id) => this.#isConnected(id),
+      core: this.core,
       hasHadLeader: () => this.#leaderChanges > 0,
-      givenUp: () => this.#changes.givenUp,
       execute: (command, reply) => this.service.execute(command, reply),
       forward: (command, reply) => this.#forwarder.execute(command, reply, false),
-      handOver: (mayLead) => this.handOver(mayLead),
       onDamage: (finding) => this.#stopDamaged(finding),
       onEmptyLife: this.#stopFor,
-    });
-  }
-
-  #openRoster(): Roster {
-    const { config, onMembers } = this.#options;
-    return new Roster({
-      ...config,
-      known: () => this.#state.machine.members,
-      first: firstRecords(this.#options),
-      onChange: (members) => onMembers?.(members),
-      onRemoved: () => this.#removed(stayMs(this.#leader, config)),
-    });
-  }
-
-  /** The cluster goes on without this member, for good. */
-  #removed(afterMs: number): void {
-    if (this.#leaving !== null || this.#closing !== null) return;
-    const { config, io } = this.#options;
-    this.#forwarder.settle(...removalOf(config.memberId));
-    this.#leaving = io.clock.setTimer(afterMs, () => {
-      this.#forwarder.refuseNew();
-      this.#onRemoved(new MemberRemovedError(config.name, config.dataDir));
     });
   }
 
@@ -306,20 +263,20 @@ export class Member {
       failures: this.failures,
       handOver: () => void this.handOver(),
       onDefect: this.#options.onDefect ?? rethrow,
-      changeMembers: (request, done) => this.#changes.request(request, done),
+      changeMembers: (request, done) => this.core.changes.request(request, done),
     };
   }
 
   #faceParts(service: ServiceParts, feed: MemberFeed): FaceParts {
     return {
       options: this.#options,
-      members: () => this.#roster.members,
+      members: () => this.core.roster.members,
       service,
       forwarder: this.#forwarder,
       feed,
       state: this.#state,
       alarms: () => this.#tasks.alarms,
-      transport: () => this.#transport,
+      transport: () => this.core.transport,
     };
   }
 
@@ -335,7 +292,6 @@ export class Member {
       followLog: (fromIndex) => this.#snapshots.followLog(fromIndex),
       files: () => [...(this.#wal.files?.() ?? []), ...this.#state.files()],
       logEnd: () => logEndOf(this.#replica, this.#state, this.#wal),
-      halt: () => this.#replica.halt(),
     };
   }
 
@@ -362,14 +318,13 @@ export class Member {
 
   /** Gives the member its links to the peers. Messages sent earlier are lost. */
   connect(transport: Transport): void {
-    this.#transport = transport;
+    this.core.connect(transport);
     transport.setLineage(this.lineage);
-    this.#roster.connect(transport);
   }
 
   /** As the cluster has recorded them. */
   get members(): KnownMembers {
-    return this.#roster.told;
+    return this.core.roster.told;
   }
 
   /** The lineage of the member's data, which the transport reports to peers. */
@@ -478,7 +433,7 @@ export class Member {
       awaited: this.#tasks.founding.awaited,
       preference: this.#tasks.preference.status,
       isSuspended: this.isSuspended,
-      nameOf: (memberId) => this.#roster.nameOf(memberId),
+      nameOf: (memberId) => this.core.roster.nameOf(memberId),
     });
   }
 
@@ -487,24 +442,8 @@ export class Member {
   }
 
   /** Lets another member lead before this one goes; see `handOver`. */
-  handOver(mayLead: (id: MemberId) => boolean = () => true): Promise<void> {
-    const { config, io } = this.#options;
-    this.#handingOver ??= handOver({
-      ...config,
-      clock: io.clock,
-      successors: () => this.#tasks.ranked(this.#replica.successors).filter(mayLead),
-      isConnected: (id) => this.#isConnected(id),
-      leader: () => this.#replica.status().leader,
-      transferTo: (heir) => this.#replica.transferLeadership(heir),
-      isClosing: () => this.#closing !== null,
-    }).finally(() => {
-      this.#handingOver = null;
-    });
-    return this.#handingOver;
-  }
-
-  #isConnected(memberId: MemberId): boolean {
-    return this.#transport?.connectedPeers().includes(memberId) ?? false;
+  handOver(): Promise<void> {
+    return this.core.handOver();
   }
 
   /** Refuses only the queries that wait for changes, so that their clients go elsewhere. */
@@ -519,24 +458,22 @@ export class Member {
   }
 
   async #close(): Promise<void> {
-    this.#look?.cancel();
-    this.#leaving?.cancel();
     this.#tasks.close();
-    this.#changes.close();
+    this.core.stop();
     this.held.close();
     this.#beats.close();
     this.#forwarder.close();
     this.#service.close();
     this.hub.close();
-    await this.#replica.close();
-    await this.#finding.written;
-    await this.#handingOver;
+    await this.core.close();
     await this.#state.close();
   }
 
   #hintOf(leader: MemberId): LeaderHint {
     const own = leader === this.#options.config.memberId;
-    const urls = own ? this.#options.clientUrls() : this.#transport?.peerInfo(leader)?.clientUrls;
+    const urls = own
+      ? this.#options.clientUrls()
+      : this.core.transport?.peerInfo(leader)?.clientUrls;
     return { memberId: leader, clientUrls: urls ?? [] };
   }
 

@@ -3,7 +3,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { fetchMembers } from '../../client/index.ts';
 import { slow } from '../../io/testing/tiers.ts';
 import { LEVEL_MAX } from '../../kv/index.ts';
-import { MemberRemovedError } from '../membership/removed.ts';
+import { MemberRemovedError } from '../../member/changes/removed.ts';
 import { Members } from '../testing/members.ts';
 
 test('a cluster with a missing founder takes every command, and gets its life later', async () => {

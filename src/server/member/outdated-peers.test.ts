@@ -4,8 +4,8 @@ import { encodeStatus } from '../../api/index.ts';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { LEVEL_MAX, LEVEL_MIN, NEW_CLUSTER } from '../../kv/index.ts';
 import { rethrow } from '../../lib/index.ts';
+import { lineageOf } from '../membership/founding.ts';
 import { testStatus } from '../testing/service.ts';
-import { lineageOf } from './founding.ts';
 import { OutdatedPeers } from './outdated-peers.ts';
 
 test.each([

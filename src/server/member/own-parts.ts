@@ -1,5 +1,5 @@
+import { type DirectoryParts, judgeParts, type Verdict } from '../../member/index.ts';
 import type { LogOutline } from '../../wal/index.ts';
-import { type DirectoryParts, judgeParts, type Verdict } from '../base/directory-parts.ts';
 import type { ServerConfig } from '../config/config.ts';
 import type { MemberState } from '../state/state.ts';
 

@@ -8,11 +8,12 @@ import {
   tlsNetwork,
 } from '../../io/index.ts';
 import { assert } from '../../lib/index.ts';
+import type { OpenAskLink } from '../../member/index.ts';
+import { askLinks, openPeerLinks } from '../../member/index.ts';
 import {
   askMembers,
   type Caller,
   type Lineage,
-  openTransport,
   type PeerTransport,
   type TransportHandlers,
 } from '../../transport/index.ts';
@@ -20,7 +21,6 @@ import type { ServerConfig } from '../config/config.ts';
 import { ownPeerHosts } from '../config/own-hosts.ts';
 import type { Secured, SecuredPorts } from '../config/secured-ports.ts';
 import { type ListedMember, TrustedCallers } from '../config/trusted-callers.ts';
-import type { OpenAskLink } from '../membership/ask-terms.ts';
 import { prefersOthers } from './preferred-leaders.ts';
 
 /** How long a member may take to list the members, milliseconds. */
@@ -35,19 +35,11 @@ const REFUSED =
 export type OnCaller = (caller: Caller, isRefused: boolean) => void;
 
 /** Links at the peer address, for a member that must ask the others before it opens. */
-export function askLinks(parts: WaitingParts, onCaller: OnCaller = () => {}): OpenAskLink {
+export function waitingLinks(parts: WaitingParts, onCaller: OnCaller = () => {}): OpenAskLink {
   const { answer: members = () => null } = parts;
-  return async (onMessage, lineage, onRemoved) => {
-    const transport = await openPeerTransport(
-      { ...parts, clientUrls: [], lineage },
-      { onMessage, onBulk: () => {}, onUnreachable: () => {}, onRemoved, onCaller, members },
-    );
-    return {
-      send: (messages) => transport.send(messages),
-      lineageOf: (memberId) => transport.lineageOf(memberId),
-      close: () => transport.close(),
-    };
-  };
+  return askLinks((lineage, handlers) =>
+    openPeerTransport({ ...parts, clientUrls: [], lineage }, { ...handlers, onCaller, members }),
+  );
 }
 
 /** The encoded member list from a peer port, or its answer to the question. */
@@ -117,7 +109,7 @@ export function openPeerTransport(
   const [listen, ...alsoListen] = config.listenPeers;
   assert(listen !== undefined, 'nowhere to listen for peers');
   const self = config.members.find(({ memberId }) => memberId === config.memberId);
-  return openTransport({
+  return openPeerLinks({
     network: guardedNetwork(parts),
     clock: io.clock,
     random: io.random,
@@ -127,7 +119,6 @@ export function openPeerTransport(
     self: {
       clusterId: config.clusterId,
       memberId: config.memberId,
-      incarnation: new DataView(io.random.bytes(8).buffer).getBigUint64(0),
       info: {
         name: config.name,
         clientUrls,
@@ -139,11 +130,7 @@ export function openPeerTransport(
     lineage,
     peers: config.peers,
     peersIn: (list) => membersIn(list, config).map(config.peerOf),
-    // A link that is silent for two election timeouts is as good as dead.
-    limits: {
-      linkTimeoutMs: 2 * config.timing.electionTimeoutMs,
-      keepAliveMs: config.timing.electionTimeoutMs / 2,
-    },
+    timing: config.timing,
     handlers,
   });
 }

@@ -1,40 +1,19 @@
 import { REPAIR_HERE } from '../../advice/index.ts';
 import type { Disk, Io } from '../../io/index.ts';
+import type { RescueParts } from '../../member/index.ts';
+import { ConfigError, isOlderThan, type SavedState, unfinishedText } from '../../member/index.ts';
 import type { WalRecovery } from '../../wal/index.ts';
-import { FileWatch } from '../base/file-watch.ts';
-import {
-  isOlderThan,
-  type SavedState,
-  saveSomewhere,
-  unfinishedText,
-} from '../base/rescue-place.ts';
-import type { Shutdown } from '../base/shutdown.ts';
-import { MemberRemovedError } from '../membership/removed.ts';
-import { ConfigError } from '../settings/options.ts';
 import type { Member } from './member.ts';
 
 const MAJORITY_LOST = `if a majority has lost its files, ${REPAIR_HERE}`;
 /** A repair also tries the file that the member was writing. */
 const RESTORE = REPAIR_HERE;
 
-interface RescueParts {
-  readonly io: Io;
-  readonly dataDir: string;
-  readonly member: Member;
-}
-
-/** Ends the member if its files are gone. It first saves its state as a snapshot. */
-export function watchFiles(parts: RescueParts, shutdown: Shutdown): Promise<FileWatch> {
-  const { files } = parts.member.administration;
-  const onLoss = (loss: Error): void => {
-    shutdown.failure ??= loss;
-  };
-  const onFailure = (loss: Error): void => {
-    // The loss explains an earlier failure, and says where the state is.
-    if (!(shutdown.failure instanceof MemberRemovedError)) shutdown.failure = loss;
-    shutdown.fail(loss);
-  };
-  return FileWatch.open({ ...parts.io, files, onLoss, rescue: () => rescue(parts), onFailure });
+/** A key/value member saves its state as a snapshot. */
+export function rescueOf(member: Member, io: Io, dataDir: string): RescueParts {
+  const { core, administration } = member;
+  const { files } = administration;
+  return { io, dataDir, core, files, adviceOf, save: (path) => save(member, io.disk, path) };
 }
 
 /** A supervisor restarts a sole voter that has lost its files. It must not serve an empty store. */
@@ -68,24 +47,12 @@ function refusal(saved: SavedState, dataDir: string, finding: string): ConfigErr
   }
   return new ConfigError(
     `--data-dir: '${dataDir}' ${finding}, and its member has saved its state in ` +
-      `'${saved.path}': ${adviceOf(saved.kind)}. To give that data up, or if the cluster ` +
+      `'${saved.path}': ${adviceOf(saved)}. To give that data up, or if the cluster ` +
       'was restored or recovered since, move the file away',
   );
 }
 
-/** Every member saves, because the same clean-up job may run on all machines. */
-async function rescue({ io, dataDir, member }: RescueParts): Promise<string> {
-  member.administration.halt();
-  const isSole = member.members.members.every(
-    ({ memberId, role }) => role !== 'voter' || memberId === member.requests.memberId,
-  );
-  const kind = isSole ? 'rescued' : 'spare';
-  const index = member.status().appliedIndex;
-  const path = await saveSomewhere(io, { dataDir, kind, index }, (to) => save(member, io.disk, to));
-  return `Its state is saved in '${path}': ${adviceOf(kind)}`;
-}
-
-function adviceOf(kind: SavedState['kind']): string {
+function adviceOf({ kind }: Pick<SavedState, 'kind'>): string {
   if (kind === 'rescued') {
     return `if the directory was only moved or hidden, bring it back; otherwise ${REPAIR_HERE}`;
   }

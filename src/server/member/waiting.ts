@@ -1,6 +1,6 @@
 import { advise, REPAIR_HERE } from '../../advice/index.ts';
 import type { Clock, Log } from '../../io/index.ts';
-import type { ConfiguredMember } from '../membership/membership.ts';
+import type { ConfiguredMember } from '../../member/index.ts';
 
 /** After this long without hearing any peer, a log line names the awaited members. */
 const PATIENCE_MS = 15_000;

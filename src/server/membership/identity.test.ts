@@ -3,8 +3,9 @@ import { decodeAnswer, encodeCall, encodeMemberRequest } from '../../api/index.t
 import { silentLog, systemClock, systemDisk, systemNetwork } from '../../io/index.ts';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { codeOf, Users } from '../../kv/testing/users.ts';
+import { MemberChanges, type MemberChangesParts } from '../../member/changes/member-changes.ts';
 import type { Caller } from '../../transport/index.ts';
-import { openChanges } from '../member/open-changes.ts';
+import { changeRules } from '../member/on-core.ts';
 import { askCallerPorts, type StartParts } from '../recovery/empty-start.ts';
 import { Members } from '../testing/members.ts';
 import { keepMembership, readMembership } from './members-file.ts';
@@ -49,11 +50,10 @@ test("the leader checks the role root again, because a follower's rights may be 
   const kv = new Users();
   kv.add('ann');
   kv.switch('enable');
-  const changes = openChanges({
-    options: { config: { timing: {}, listenPeers: [] }, io: { clock: new ManualClock() } },
-    service: { replica: { status: () => ({ role: 'leader', term: 1 }) } },
-    state: { machine: kv.machine },
-  } as unknown as Parameters<typeof openChanges>[0]);
+  const given = [{ config: {} }, { state: { machine: kv.machine } }];
+  const rules = changeRules(...(given as unknown as Parameters<typeof changeRules>));
+  const leader = { clock: new ManualClock(), leads: () => true };
+  const changes = new MemberChanges({ ...rules, ...leader } as unknown as MemberChangesParts);
   const caller = { user: 'ann', revision: kv.machine.auth.state.revision };
   const command = encodeMemberRequest({ type: 'remove', memberId: 2n });
   const codes: unknown[] = [];

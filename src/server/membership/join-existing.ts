@@ -2,11 +2,15 @@ import { advise } from '../../advice/index.ts';
 import { decodeMembers, type KnownMembers, type MemberRecord } from '../../api/index.ts';
 import type { Log } from '../../io/index.ts';
 import { DecodeError } from '../../lib/index.ts';
+import {
+  ConfigError,
+  formatUrl,
+  JoinError,
+  type Membership,
+  type UrlAddress,
+} from '../../member/index.ts';
 import type { Peer } from '../../transport/index.ts';
-import { ConfigError } from '../settings/options.ts';
-import { formatUrl, type UrlAddress } from '../settings/url.ts';
-import { JoinError } from './join.ts';
-import { type Membership, maybeSame } from './membership.ts';
+import { maybeSame } from './membership.ts';
 
 /*
  * Starts a new member the way etcd does. An operator has already added it by its peer URLs. It uses

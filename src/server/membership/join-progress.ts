@@ -1,7 +1,8 @@
 import type { Log } from '../../io/index.ts';
 import type { Members } from '../../kv/index.ts';
+import type { Membership } from '../../member/index.ts';
 import type { MemberId } from '../../raft/index.ts';
-import { type Membership, roleIn } from './membership.ts';
+import { roleIn } from './membership.ts';
 
 /** Logs a new member's progress until it has its intended role. */
 export class JoinProgress {

@@ -1,7 +1,6 @@
 import { advise } from '../../advice/index.ts';
 import type { KnownMembers, MemberRecord, MemberRequest } from '../../api/index.ts';
 import {
-  type ClusterMembers,
   changeMembers,
   type ErrorCode,
   fetchMembers,
@@ -11,44 +10,28 @@ import {
 } from '../../client/index.ts';
 import { allowPlain, isPlainUrl, MembersChangingError } from '../../client/internal.ts';
 import type { Log } from '../../io/index.ts';
-import { recognizeCopies } from '../../lib/index.ts';
+import {
+  addSelf,
+  ConfigError,
+  dialableUrls,
+  isAnyHost,
+  isLoopback,
+  type JoinAnswer,
+  JoinError,
+  type Membership,
+  namesakeOf,
+  newcomerOf,
+  parseUrl,
+} from '../../member/index.ts';
 import { SERVER_DEFAULTS } from '../settings/derived.ts';
-import { ConfigError, type ServerOptions } from '../settings/options.ts';
-import { dialableUrls, isAnyHost, isLoopback } from '../settings/own-address.ts';
-import { parseUrl } from '../settings/url.ts';
-import { addSelf, isAttempt, isNameTaken, leaverFor, type Newcomer } from './add-self.ts';
+import type { ServerOptions } from '../settings/options.ts';
 import { tlsOf } from './join-tls.ts';
-import { type Membership, ownPeerUrls } from './membership.ts';
+import { ownPeerUrls } from './membership.ts';
 
 /*
  * A new member asks a running cluster to add it, and gets its id from the cluster. After it has
  * started, it receives the data through the log or as a snapshot.
  */
-
-/** The answer of client ports. `locked`: a cluster runs there, but wants a login. */
-export type JoinAnswer = ClusterMembers | 'locked' | null;
-
-const PASSING: readonly ErrorCode[] = [
-  'UNREACHABLE',
-  'CONNECTION_LOST',
-  'NOT_LEADER',
-  'LEADERSHIP_LOST',
-  'REQUEST_TIMEOUT',
-  'STOPPING',
-];
-
-/** The cluster cannot be asked, or does not take this member now. */
-export class JoinError extends Error {
-  /** A leader change, a lost connection or another change ended the attempt. It may be repeated. */
-  readonly isPassing: boolean;
-
-  constructor(message: string, cause?: KvError, isPassing = false) {
-    super(message, { cause });
-    this.name = 'JoinError';
-    this.isPassing = isPassing || (cause !== undefined && PASSING.includes(cause.code));
-  }
-}
-recognizeCopies(JoinError, 'JoinError');
 
 /** Longer than a member takes to refuse a change. */
 const ANSWERS_WITHIN_MS = 10_000;
@@ -114,8 +97,11 @@ export async function joinCluster(
   try {
     const known = await fetch();
     const peerUrls = await calledAt(options, known, log);
-    const self = newcomerOf({ name, peerUrls, members: known.members }, options, found.self);
-    if (isNameTaken(self)) {
+    const { replace, joinAsLearner: isLearner } = options;
+    const own = { name, peerUrls, members: known.members };
+    const self = newcomerOf(own, { self: found.self, replace, isLearner });
+    if (self === null) throw nobodyToReplace(options, known);
+    if (namesakeOf(self) !== null) {
       throw new ConfigError(
         `--join: the cluster has a member '${name}' already: give this one another --name, or ` +
           `${advise('addReplace', { name })} if that one has lost its disk`,
@@ -168,25 +154,10 @@ async function credentialsOf(
   return { tls, auth: options.joinAuth && new Login(options.joinAuth) };
 }
 
-function newcomerOf(
-  own: Omit<Newcomer, 'replaces'>,
-  { replace: wanted, joinAsLearner: isLearner }: ServerOptions,
-  self: MemberRecord | null,
-): Newcomer {
-  // The record decides for a listed member, because the flags are those of its first join.
-  const replaces = leaverFor(self, own.members);
-  if (replaces !== null || self?.clientUrls.length) return { ...own, replaces };
-  if (wanted === undefined) return { ...own, replaces, isLearner };
-  const others = own.members.filter((member) => !isAttempt(member, own.name, own.peerUrls));
-  const named = others.find(
-    (member) => member.name === wanted || member.memberId.toString(16) === wanted.toLowerCase(),
-  );
-  if (named !== undefined) return { ...own, replaces: named, isLearner };
-  // An earlier attempt did the replacement. Only this member's own data is missing.
-  if (self !== null || others.length < own.members.length) return { ...own, replaces };
-  const names = others.map((member) => member.name || member.memberId.toString(16)).join(', ');
-  throw new ConfigError(
-    `--replace: there is no member '${wanted}', only ${names}. If it has left already, ` +
+function nobodyToReplace({ replace }: ServerOptions, { members }: KnownMembers): ConfigError {
+  const names = members.map((member) => member.name || member.memberId.toString(16)).join(', ');
+  return new ConfigError(
+    `--replace: there is no member '${replace}', only ${names}. If it has left already, ` +
       advise('leaveOutFlag', { flag: '--replace' }),
   );
 }

@@ -1,5 +1,5 @@
+import { isPeerUrl, parseUrl, type UrlAddress } from '../../member/index.ts';
 import type { InitialMember, ServerOptions } from '../settings/options.ts';
-import { isPeerUrl, parseUrl, type UrlAddress } from '../settings/url.ts';
 
 /*
  * Once a member has data, `--initial-cluster` decides nothing. Its addresses are still dialled

@@ -2,11 +2,11 @@ import { crc32 } from 'node:zlib';
 import { type Disk, DiskError, type Log, replaceFile } from '../../io/index.ts';
 import type { Members } from '../../kv/index.ts';
 import { utf8Bytes, utf8String } from '../../lib/index.ts';
+import { type ConfiguredMember, type Membership, withNewerUrls } from '../../member/index.ts';
 import type { Lineage } from '../../transport/index.ts';
 import { readWalOwner } from '../../wal/index.ts';
 import { DISCARD_FILE, MEMBERS_FILE } from '../base/directory-entries.ts';
-import type { ConfiguredMember, Membership, StoredMembership } from './membership.ts';
-import { withNewerUrls } from './roster.ts';
+import type { StoredMembership } from './membership.ts';
 
 /*
  * The text file MEMBERS lists the members. It is written once the member has a log, and again when

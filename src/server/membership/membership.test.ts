@@ -1,9 +1,11 @@
 import { describe, expect, test } from 'vitest';
 import { memoryDisk } from '../../io/index.ts';
+import { ConfigError } from '../../member/config-error.ts';
+import type { Membership } from '../../member/membership.ts';
 import { MEMBERS_FILE } from '../base/directory-entries.ts';
-import { ConfigError, type ServerOptions } from '../settings/options.ts';
+import type { ServerOptions } from '../settings/options.ts';
 import { keepMembership, readMembership } from './members-file.ts';
-import { type Membership, type StoredMembership, settleMembership } from './membership.ts';
+import { type StoredMembership, settleMembership } from './membership.ts';
 
 const [U, V, W] = ['http://127.0.0.1:1', 'http://127.0.0.1:2', 'http://127.0.0.1:3'] as const;
 const CLUSTER = [

@@ -1,11 +1,18 @@
 import type { MemberRole } from '../../api/index.ts';
 import { KvError, parseEndpoint } from '../../client/index.ts';
 import { nullOn } from '../../lib/index.ts';
+import {
+  ConfigError,
+  type ConfiguredMember,
+  initialIds,
+  type Membership,
+  maybeSamePlace,
+  parseUrl,
+  problemOfName,
+} from '../../member/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import { SERVER_DEFAULTS } from '../settings/derived.ts';
-import { ConfigError, type InitialMember, type ServerOptions } from '../settings/options.ts';
-import { maybeSamePlace, parseUrl } from '../settings/url.ts';
-import { initialIds } from './ids.ts';
+import type { InitialMember, ServerOptions } from '../settings/options.ts';
 import { listedWarnings } from './listed-addresses.ts';
 
 /*
@@ -13,28 +20,6 @@ import { listedWarnings } from './listed-addresses.ts';
  * them (ids.ts). After that they are stored with the data (members-file.ts), and differing flags
  * are ignored. Other ids would mean another member, without this one's promises.
  */
-
-/** A member as configured at the start. */
-export interface ConfiguredMember extends InitialMember {
-  readonly memberId: MemberId;
-  /** Default: voter. */
-  readonly role?: MemberRole;
-}
-
-/** A cluster, and this member's place in it. */
-export interface Membership {
-  readonly clusterId: bigint;
-  readonly memberId: MemberId;
-  /** The token from which the ids were derived; null if it is no longer known. */
-  readonly token: string | null;
-  /** All members, this one among them. */
-  readonly members: readonly ConfiguredMember[];
-  /**
-   * The voters at the start of the log. If present, the members come from the cluster's own
-   * records, and flags no longer affect them.
-   */
-  readonly firstVoters?: readonly MemberId[];
-}
 
 /** The member stored in a data directory. */
 export type StoredMembership = Pick<Membership, 'clusterId' | 'memberId'> & {
@@ -61,7 +46,6 @@ export interface Settled {
 /** The id of a member that the cluster has not added yet. */
 export const UNDECIDED = 0n;
 const MEMBERS_MAX = 9;
-const NAME_BYTES_MAX = 128;
 
 /**
  * The membership from the flags, if the member is new or they still describe it. Otherwise the
@@ -231,12 +215,6 @@ export function ownPeerUrls(options: ServerOptions): readonly string[] {
 function checkName(option: string, name: string): void {
   const problem = problemOfName(name);
   if (problem !== null) throw new ConfigError(`${option}: ${problem}`);
-}
-
-/** Null for a name that a member can have. */
-export function problemOfName(name: string): string | null {
-  if (name !== '' && Buffer.byteLength(name) <= NAME_BYTES_MAX && !/[\s=,]/.test(name)) return null;
-  return `'${name}' is not a member name: 1 to ${NAME_BYTES_MAX} bytes, no space, '=' or ','`;
 }
 
 // ── with data ───────────────────────────────────────────────────────────────────────────────────

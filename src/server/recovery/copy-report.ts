@@ -1,8 +1,8 @@
 import { type ClusterState, NEW_CLUSTER } from '../../kv/index.ts';
 import { equalBytes, utf8Bytes, utf8String } from '../../lib/index.ts';
 import { areTermStarts, startsUpTo, type TermStarts } from '../../raft/index.ts';
-import { clusterIn } from '../member/founding.ts';
 import type { Member } from '../member/member.ts';
+import { clusterIn } from '../membership/founding.ts';
 
 /*
  * `quorate repair` asks each peer port what its member holds. That needs neither a leader nor a

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
 import { type MemoryDisk, memoryDisk } from '../../io/memory-disk.ts';
 import { utf8Bytes } from '../../lib/index.ts';
+import type { Membership } from '../../member/membership.ts';
 import { memoryEngines } from '../../store/index.ts';
 import { keepMembership, readMembership, readNote } from '../membership/members-file.ts';
-import type { Membership } from '../membership/membership.ts';
 import { discardLife, settleDiscard } from './discard.ts';
 
 const DATA = ['d/state/CURRENT', 'd/wal/0000000000000001.wal', 'd/wal/0000000000000002.wal'];

@@ -1,8 +1,8 @@
+import type { Membership } from '../../member/index.ts';
 import { resetState } from '../../store/index.ts';
 import { DISCARD_FILE, MEMBERS_FILE } from '../base/directory-entries.ts';
 import type { MemberOptions } from '../member/member-options.ts';
 import { isDiscarded, namesIn, readNote, writeNote } from '../membership/members-file.ts';
-import type { Membership } from '../membership/membership.ts';
 
 /*
  * A directory is discarded atomically, so a power cut leaves the old data or none:

@@ -1,9 +1,9 @@
 import { expect, test, vi } from 'vitest';
 import { encodeMembers, type KnownMembers } from '../../api/index.ts';
 import { silentLog, systemClock } from '../../io/index.ts';
+import * as search from '../../member/seeking/seek.ts';
 import * as links from '../member/peer-links.ts';
 import * as joining from '../membership/join.ts';
-import * as search from '../membership/seek.ts';
 import { type StartParts, startEmpty } from './empty-start.ts';
 
 /* Mocks give all answers, so nothing is dialed. */

@@ -1,8 +1,8 @@
 import { advise } from '../../advice/index.ts';
 import { type Disk, DiskError, type Io } from '../../io/index.ts';
+import { ConfigError } from '../../member/index.ts';
 import { KEPT_PREFIX, RESTORE_MARK, STAGING_FOLDER } from '../base/directory-entries.ts';
 import { namesIn } from '../membership/members-file.ts';
-import { ConfigError } from '../settings/options.ts';
 import { partOf } from '../snapshots/restore-folder.ts';
 
 /** The file in which `quorate local` keeps the ports of its members. */

@@ -8,18 +8,17 @@ import {
   type RevisionBump,
 } from '../../kv/index.ts';
 import { hex, settled } from '../../lib/index.ts';
+import { baseOf, ConfigError, mismatchError } from '../../member/index.ts';
 import { type ConfState, type MemberId, membersOf } from '../../raft/index.ts';
 import { replayEntries } from '../../replica/apply.ts';
 import { lmdbEngines } from '../../store/index.ts';
 import { type LogOutline, openWal, removeFinding, type Wal } from '../../wal/index.ts';
-import { mismatchError } from '../base/directory-parts.ts';
 import { listSourceOf } from '../config/config.ts';
 import type { MemberOptions } from '../member/member-options.ts';
 import { judgeMember, statePartOf } from '../member/own-parts.ts';
 import { keepMembership, readMembership } from '../membership/members-file.ts';
 import type { StoredMembership } from '../membership/membership.ts';
 import { SERVER_DEFAULTS } from '../settings/derived.ts';
-import { ConfigError } from '../settings/options.ts';
 import { MemberState } from '../state/state.ts';
 import { foreignDataError } from './foreign-data.ts';
 
@@ -96,7 +95,6 @@ export async function openStoredSurvivor(options: StoredSurvivor): Promise<Opene
   const place = { disk, log, directory: dataDir };
   const state = await MemberState.open({ ...place, engines, clusterId });
   try {
-    const { index, term } = state.durable;
     let onFailure = (_error: Error): void => {};
     const wal = await openWal({
       ...place,
@@ -104,7 +102,7 @@ export async function openStoredSurvivor(options: StoredSurvivor): Promise<Opene
       limits,
       identity: { clusterId, memberId },
       confState: ALONE(memberId),
-      base: index === 0 ? null : { index, term },
+      base: baseOf(state.durable),
       check: checkOf(options, state),
       onFailure: (error) => onFailure(error),
     });

@@ -1,14 +1,29 @@
 import { advise, REPAIR_HERE } from '../../advice/index.ts';
 import { type ClusterState, NEW_CLUSTER } from '../../kv/index.ts';
 import { assert } from '../../lib/index.ts';
+import {
+  type Answers,
+  type AskOptions,
+  askFloorOfFounder,
+  askTerms,
+  baseOf,
+  ConfigError,
+  type Decide,
+  type DirectoryParts,
+  floorOf,
+  freshLog,
+  hasHistory,
+  majorityOf,
+  type OpenAskLink,
+  REJOIN_MEMBERS_MIN,
+  rejoinOlderCopy,
+} from '../../member/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import type { StatePosition } from '../../replica/index.ts';
 import { readDamage, resetState, StoreError } from '../../store/index.ts';
-import { CALLED_WITHIN_MS } from '../../transport/index.ts';
 import {
   type FreshLog,
   hasWal,
-  type LogPosition,
   readFinding,
   replaceWal,
   type Salvage,
@@ -16,20 +31,14 @@ import {
   WalError,
   type WalLocation,
 } from '../../wal/index.ts';
-import type { DirectoryParts } from '../base/directory-parts.ts';
-import { clusterIn, lineageOf } from '../member/founding.ts';
 import { Member } from '../member/member.ts';
 import { directoryOf, type MemberOptions } from '../member/member-options.ts';
 import { judgeMember, NO_STATE, statePartOf } from '../member/own-parts.ts';
-import { type Answers, askTerms, type Decide, type OpenAskLink } from '../membership/ask-terms.ts';
+import { clusterIn, lineageOf } from '../membership/founding.ts';
 import { hasState } from '../membership/members-file.ts';
-import { REJOIN_MEMBERS_MIN } from '../membership/place.ts';
-import { ConfigError } from '../settings/options.ts';
 import { MemberState, type MemberStateOptions } from '../state/state.ts';
 import { isOutvoted } from '../upkeep/divergence.ts';
 import { isAhead, type WaitingCopy } from './copy-report.ts';
-import { emptyStartOf, floorOf, hasHistory, majorityOf } from './floor.ts';
-import { rejoinOlderCopy } from './older-copy.ts';
 
 /*
  * A member that may have lost what it promised: docs/internals/decisions/0007 has the rule and its
@@ -110,7 +119,7 @@ async function beginLog(options: OpenMemberOptions): Promise<void> {
   const floorTerm = await (config.isRecorded === true ? floorOfListed : floorOfFounder)(options);
   if (floorTerm === null) return;
   options.beforeReturn?.();
-  await replaceLog(options, freshLog(options, { floorTerm, state: null }));
+  await replaceLog(options, freshLog(options.config.confState, { floorTerm, state: null }));
   io.log.warn('coming back with an empty directory; no vote until caught up in a later term', {
     floorTerm,
   });
@@ -127,44 +136,42 @@ async function floorOfListed(options: OpenMemberOptions): Promise<number | null>
     throw new ConfigError(`--data-dir: the member in '${directory}' has lost its log: ${next}`);
   }
   // The log starts with the first voters, so this member must never take the cluster for new.
-  return await ask(options, { isNew: false, state: null }, (answers) =>
-    floorOf(answers, { voterCount, needsAll: true }),
-  );
+  return await ask(options, null, (answers) => floorOf(answers, { voterCount, needsAll: true }));
 }
 
 /** For a member that knows only its flags. Null if it has promised nothing. */
 async function floorOfFounder(options: OpenMemberOptions): Promise<number | null> {
   const { config } = options;
-  const voterCount = voterCountOf(options);
-  const isAdded = !config.confState.voters.includes(config.memberId);
+  if (!config.confState.voters.includes(config.memberId)) return null;
   const rule = config.founding?.rule ?? 'majority';
-  // By the rule `majority`, one of two founders relies on its peer instead: see two-founders.ts.
-  if (isAdded || voterCount < (rule === 'majority' ? REJOIN_MEMBERS_MIN : 2)) return null;
-  // Members that were added later are not in the flags, and need this time to call.
-  const graceMs = Math.max(CALLED_WITHIN_MS, config.timing.electionTimeoutMs / 2);
   let isReported = false;
   let isWaitReported = rule !== 'all';
-  const { floorTerm } = await ask(options, { isNew: true, state: null }, (answers, elapsedMs) => {
-    if (!isReported && hasHistory(answers)) {
-      isReported = true;
-      reportHistory(options, answers);
-    }
-    const isLate = elapsedMs >= graceMs;
-    const verdict = emptyStartOf(answers, { voterCount, rule, isLate });
-    if (verdict === null && isLate && !isReported && !isWaitReported) {
+  return await askFloorOfFounder(askOptionsOf(options, null), {
+    rule,
+    electionTimeoutMs: config.timing.electionTimeoutMs,
+    onAnswers(answers, { isOverdue }) {
+      if (!isReported && hasHistory(answers)) {
+        isReported = true;
+        reportHistory(options, answers);
+      }
+      if (!isOverdue || isReported || isWaitReported) return;
       isWaitReported = true;
-      const silent = (config.members ?? []).flatMap(({ memberId: id, name }) =>
-        id === config.memberId || answers.has(id) ? [] : name,
-      );
-      options.io.log.info(
-        `waiting: this directory is empty, and --founding all needs all ${voterCount} founders. ` +
-          `Start ${silent.join(', ')}. If this member had data, stop it and check its volume`,
-        { directory: config.dataDir },
-      );
-    }
-    return verdict;
+      reportSilent(options, answers);
+    },
   });
-  return floorTerm;
+}
+
+function reportSilent(options: OpenMemberOptions, answers: Answers): void {
+  const { members = [], memberId, dataDir } = options.config;
+  const silent = members.filter(
+    (each) => each.memberId !== memberId && !answers.has(each.memberId),
+  );
+  options.io.log.info(
+    `waiting: this directory is empty, and --founding all needs all ${voterCountOf(options)} ` +
+      `founders. Start ${silent.map(({ name }) => name).join(', ')}. If this member had data, ` +
+      'stop it and check its volume',
+    { directory: dataDir },
+  );
 }
 
 function reportHistory({ config, io }: OpenMemberOptions, answers: Answers): void {
@@ -177,11 +184,19 @@ function reportHistory({ config, io }: OpenMemberOptions, answers: Answers): voi
   );
 }
 
+/** For a member whose directory has been in use. */
 function ask<T>(
   options: OpenMemberOptions,
-  { isNew, state }: { isNew: boolean; state: KeptState | null },
+  state: KeptState | null,
   decide: Decide<T>,
 ): Promise<T> {
+  return askTerms({ ...askOptionsOf(options, state), isNew: false }, decide);
+}
+
+function askOptionsOf(
+  options: OpenMemberOptions,
+  state: KeptState | null,
+): Omit<AskOptions, 'isNew'> {
   const { config, io, openLink, signal } = options;
   const { memberId } = config;
   const voters = votersOf(config);
@@ -191,10 +206,7 @@ function ask<T>(
   const lineage = lineageOf(state?.cluster ?? NEW_CLUSTER, isEmpty);
   const nameOf = (id: MemberId) => config.members?.find((each) => each.memberId === id)?.name;
   const self = { memberId, name: config.name, directory: config.dataDir, nameOf };
-  return askTerms(
-    { ...self, openLink, clock, log, others, voters, isNew, lineage, signal },
-    decide,
-  );
+  return { ...self, openLink, clock, log, others, voters, lineage, signal };
 }
 
 // ── a log that does not fit the cluster's history ───────────────────────────────────────────────
@@ -216,7 +228,7 @@ async function actOnFinding(options: OpenMemberOptions): Promise<void> {
       verdict: judgeMember(config, kept.position, salvage.outline),
       voterCount: voterCountOf(options),
       confState: config.confState,
-      ask: (decide) => ask(options, { isNew: false, state: kept }, decide),
+      ask: (decide) => ask(options, kept, decide),
     });
   });
 }
@@ -277,27 +289,16 @@ async function rejoin(
     'asking the other members for their terms, because this one may have lost what it promised',
     { answersNeeded: needsAll ? voterCount - 1 : majorityOf(voterCount) },
   );
-  const heard = await ask(options, { isNew: false, state: kept }, (answers) =>
-    floorOf(answers, { voterCount, needsAll }),
-  );
+  const heard = await ask(options, kept, (answers) => floorOf(answers, { voterCount, needsAll }));
   const floorTerm = Math.max(heard, salvage.hardState?.term ?? 0);
   // A crash after this point leaves damage or nothing, so the next start repeats the rejoin.
   if (state === null) await resetState(stateHome(options));
-  await replaceLog(options, freshLog(options, { floorTerm, state }));
+  await replaceLog(options, freshLog(options.config.confState, { floorTerm, state }));
   io.log.warn('coming back after damage; no vote until caught up in a later term', {
     floorTerm,
     stateKeptUpTo: state?.index ?? 0,
     damagedLog: `${walPlace(options).directory}/wal/*.damaged`,
   });
-}
-
-function freshLog(
-  { config }: OpenMemberOptions,
-  { floorTerm, state }: { floorTerm: number; state: StatePosition | null },
-): FreshLog {
-  const base = baseOf(state);
-  const hardState = { term: floorTerm + 1, vote: null, commitIndex: base?.index ?? 0 };
-  return { confState: config.confState, hardState, base, rejoinFloorTerm: floorTerm };
 }
 
 function refusal(damage: Damage, advice: string): Damage {
@@ -349,10 +350,6 @@ async function withState<T>(
 function replaceLog(options: OpenMemberOptions, fresh: FreshLog): Promise<void> {
   const { walLimits = {} } = options;
   return replaceWal({ ...walPlace(options), limits: walLimits }, fresh);
-}
-
-function baseOf(state: StatePosition | null): LogPosition | null {
-  return state === null || state.index === 0 ? null : { index: state.index, term: state.term };
 }
 
 /** The number of members that may have to answer, plus this one. */

@@ -1,20 +1,21 @@
 import { REPAIR_HERE } from '../../advice/index.ts';
 import type { Disk, Io } from '../../io/index.ts';
 import { assert, unreachable } from '../../lib/index.ts';
-import { readFinding } from '../../wal/index.ts';
-import { divergedText } from '../base/divergence-marker.ts';
-import { findSaved, type SavedState } from '../base/rescue-place.ts';
 import {
+  ConfigError,
   type DirectoryFacts,
+  divergedText,
   EMPTY_DIRECTORY,
+  findSaved,
   planStart,
+  type SavedState,
   type StartOptions,
   type StartPlan,
   type StartRefusal,
-} from '../base/start-plan.ts';
+} from '../../member/index.ts';
+import { readFinding } from '../../wal/index.ts';
 import { lostFilesError, lostFilesWarning } from '../member/rescue.ts';
 import { isDiscarded, namesIn, readMembership } from '../membership/members-file.ts';
-import { ConfigError } from '../settings/options.ts';
 import { foreignDataError } from './foreign-data.ts';
 
 /* Connects `planStart` to the directory of a key/value member, and puts its refusals into words. */

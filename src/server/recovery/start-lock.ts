@@ -2,8 +2,8 @@ import { existsSync, readdirSync, rmdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Disk } from '../../io/index.ts';
 import { nullOn } from '../../lib/index.ts';
+import type { Closers } from '../../member/index.ts';
 import { lockDirectory } from '../../wal/index.ts';
-import type { Closers } from '../base/closers.ts';
 
 /**
  * Returns a disk that keeps the lock of the data directory until the member closes. A member may

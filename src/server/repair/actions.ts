@@ -2,6 +2,7 @@ import { rm } from 'node:fs/promises';
 import type { KnownMembers } from '../../api/index.ts';
 import type { Io } from '../../io/index.ts';
 import type { RevisionBump } from '../../kv/index.ts';
+import { dialableUrls, membershipIn } from '../../member/index.ts';
 import { lmdbEngines } from '../../store/index.ts';
 import {
   FORMER_FILE,
@@ -12,12 +13,10 @@ import {
 } from '../base/directory-entries.ts';
 import { advertisedUrls } from '../membership/join.ts';
 import { UNDECIDED } from '../membership/membership.ts';
-import { membershipIn } from '../membership/place.ts';
 import { discardLife } from '../recovery/discard.ts';
 import { writeFormerNames } from '../recovery/former-members.ts';
 import { openSurvivor } from '../recovery/recover.ts';
 import type { ServerOptions } from '../settings/options.ts';
-import { dialableUrls } from '../settings/own-address.ts';
 import { restoreMember } from '../snapshots/restore.ts';
 
 /* The steps that change a directory. Each may be interrupted, and is then repeated as a whole. */

@@ -1,7 +1,7 @@
 import type { KnownMembers, MemberRecord } from '../../api/index.ts';
 import type { ClusterState } from '../../kv/index.ts';
+import type { Mismatch } from '../../member/index.ts';
 import type { HistoryFinding, MemberId, TermStarts } from '../../raft/index.ts';
-import type { Mismatch } from '../base/directory-parts.ts';
 import type { CopyReport, LogEnd } from '../recovery/copy-report.ts';
 
 /** A state that was read. */

@@ -1,10 +1,11 @@
 import { advise } from '../../advice/index.ts';
 import { type Io, writeMarker } from '../../io/index.ts';
+import { ConfigError } from '../../member/index.ts';
 import { lockDirectory } from '../../wal/index.ts';
 import { FORCED_FILE } from '../base/directory-entries.ts';
 import type { ServerConfig } from '../config/config.ts';
 import { namesIn } from '../membership/members-file.ts';
-import { ConfigError, type ServerOptions } from '../settings/options.ts';
+import type { ServerOptions } from '../settings/options.ts';
 import type { RepairFacts } from './facts.ts';
 import { raiseOf } from './new-revision.ts';
 import { mayHaveNewerBackup, planRepair } from './plan.ts';

@@ -2,10 +2,10 @@ import { constants } from 'node:fs';
 import { copyFile, link, lstat, open, rm, stat } from 'node:fs/promises';
 import { type Io, renameWithRetries } from '../../io/index.ts';
 import { codeOf } from '../../lib/index.ts';
+import { ConfigError } from '../../member/index.ts';
 import { entryOf, KEPT_PREFIX } from '../base/directory-entries.ts';
 import { ownerAdvice } from '../config/data-owner.ts';
 import { namesIn } from '../membership/members-file.ts';
-import { ConfigError } from '../settings/options.ts';
 
 /*
  * Keeps a member's data in a folder of its own directory, which may be the root of a volume. The

@@ -1,6 +1,7 @@
 import type { RevisionBump } from '../../kv/index.ts';
-import { shortRevision } from '../member/raised-revision.ts';
-import { ConfigError, type ServerOptions } from '../settings/options.ts';
+import { ConfigError } from '../../member/index.ts';
+import { shortRevision } from '../membership/raised-revision.ts';
+import type { ServerOptions } from '../settings/options.ts';
 import type { RepairFacts } from './facts.ts';
 import type { RepairPlan } from './plan.ts';
 

@@ -1,6 +1,7 @@
 import { type Disk, type Log, memoryDisk } from '../../io/index.ts';
 import { StateView } from '../../kv/index.ts';
 import { settled } from '../../lib/index.ts';
+import { isCatchingUp } from '../../member/index.ts';
 import {
   isSoleVoter,
   joinStarts,
@@ -26,10 +27,9 @@ import {
   salvageWal,
   writeFinding,
 } from '../../wal/index.ts';
-import { isCatchingUp } from '../base/directory-parts.ts';
 import type { ServerConfig } from '../config/config.ts';
-import { clusterIn } from '../member/founding.ts';
 import { judgeMember, type ListConfig, statePartOf } from '../member/own-parts.ts';
+import { clusterIn } from '../membership/founding.ts';
 import { hasState, namesIn } from '../membership/members-file.ts';
 import { SnapshotCheck, SnapshotError } from '../snapshots/file.ts';
 import { MemberState } from '../state/state.ts';

@@ -14,11 +14,18 @@ import {
 } from '../../io/index.ts';
 import type { RevisionBump } from '../../kv/index.ts';
 import { assert } from '../../lib/index.ts';
+import {
+  bindAddress,
+  Closers,
+  ConfigError,
+  listSaved,
+  localhostAddress,
+  parseUrl,
+  planStart,
+  type SavedFile,
+} from '../../member/index.ts';
 import { loadLmdb } from '../../store/index.ts';
-import { Closers } from '../base/closers.ts';
 import { STAGING_FOLDER } from '../base/directory-entries.ts';
-import { listSaved, type SavedFile } from '../base/rescue-place.ts';
-import { planStart } from '../base/start-plan.ts';
 import { readConfig, type ServerConfig } from '../config/config.ts';
 import { refuseOthersFiles, returnToOwner } from '../config/data-owner.ts';
 import { openSecured } from '../config/secured-ports.ts';
@@ -29,9 +36,7 @@ import { hasState, isDiscarded, readNote } from '../membership/members-file.ts';
 import { keptDataText, layoutOf, wrongLayout } from '../recovery/foreign-data.ts';
 import { readFormerNames } from '../recovery/former-members.ts';
 import { type Inspection, inspectDirectory } from '../recovery/start-check.ts';
-import { ConfigError, type ServerOptions } from '../settings/options.ts';
-import { localhostAddress } from '../settings/own-address.ts';
-import { bindAddress, parseUrl } from '../settings/url.ts';
+import type { ServerOptions } from '../settings/options.ts';
 import { checkRestorable } from '../snapshots/restore.ts';
 import { checkReplaceable, replaceData } from '../snapshots/restore-folder.ts';
 import { empty, recover, stage } from './actions.ts';

@@ -1,9 +1,10 @@
 import { expect, test } from 'vitest';
+import { ConfigError } from '../../member/config-error.ts';
 import { serviceLimits } from '../doors/service-limits.ts';
 import { startServer } from '../server.ts';
 import { boundErrors, optionsOf, withDefaults } from './derived.ts';
 import type { Setting } from './kinds.ts';
-import { ConfigError, type ServerOptions } from './options.ts';
+import type { ServerOptions } from './options.ts';
 import { SETTINGS } from './table.ts';
 
 const ANY = ['http://127.0.0.1:0'];

@@ -1,6 +1,7 @@
 import { API_LIMITS, possibleLimits, type RequestLimits } from '../../api/index.ts';
+import { ConfigError } from '../../member/index.ts';
 import { isDefault, pathProblems, type Section, type Setting } from './kinds.ts';
-import { ConfigError, type ServerOptions } from './options.ts';
+import type { ServerOptions } from './options.ts';
 import { type Flag, SETTINGS, type SettingValues } from './table.ts';
 
 /** The rows that have an option. `section` is null for an option of `ServerOptions` itself. */

@@ -1,9 +1,9 @@
 import { pathProblemOf } from '../../io/index.ts';
+import { FOUNDING_RULES } from '../../member/index.ts';
 import { parseAuthToken } from './auth-token.ts';
 import type { Bounds } from './bounds.ts';
 import { parseGates } from './feature-gates.ts';
 import type { InitialMember, ServerOptions } from './options.ts';
-import { FOUNDING_RULES } from './options.ts';
 import * as parse from './parse.ts';
 
 /** How values of one kind are written. */

@@ -11,9 +11,10 @@ import {
   STRING,
   unknownOptions,
 } from '../../io/index.ts';
+import { ConfigError, FOUNDING_RULES } from '../../member/index.ts';
 import { OPTION_ROWS } from './derived.ts';
 import type { Section, Setting } from './kinds.ts';
-import { ConfigError, FOUNDING_RULES, type JwtOptions, type ServerOptions } from './options.ts';
+import type { JwtOptions, ServerOptions } from './options.ts';
 import { OPTIONS_WITHOUT_ROW } from './table.ts';
 
 const MEANINGS = new Map([

@@ -1,5 +1,5 @@
 import { BlockList, isIP } from 'node:net';
-import { ConfigError } from './options.ts';
+import { ConfigError } from '../../member/index.ts';
 
 /** The internet routes none of these: loopback, link-local, RFC 1918, 6598 and 4193. */
 const PRIVATE_NETWORKS = [

@@ -1,6 +1,6 @@
 import type { ClerkAuth } from '../../client/index.ts';
 import type { Io, Log } from '../../io/index.ts';
-import { recognizeCopies } from '../../lib/index.ts';
+import type { FoundingRule } from '../../member/index.ts';
 import type { AuditLevel, AuditOutput } from './audit-entry.ts';
 
 /** One of the cluster's initial members (etcd: one item of --initial-cluster). */
@@ -286,19 +286,3 @@ export interface ServerOptions {
   /** Replaces the real I/O, for tests. */
   readonly io?: Partial<Io>;
 }
-
-/**
- * A configuration that cannot work; `message` is one line: which option, what is wrong, what to do.
- */
-export class ConfigError extends Error {
-  constructor(message: string, options: { cause?: unknown } = {}) {
-    super(message, options);
-    this.name = 'ConfigError';
-  }
-}
-recognizeCopies(ConfigError, 'ConfigError');
-
-export const FOUNDING_RULES = ['majority', 'all', 'never'] as const;
-
-/** The founders that must report an empty directory before a cluster begins. */
-export type FoundingRule = (typeof FOUNDING_RULES)[number];

@@ -12,6 +12,7 @@ import {
   type RowLookup,
 } from '../../kv/index.ts';
 import { assert, ByteWriter, settled } from '../../lib/index.ts';
+import { ConfigError } from '../../member/index.ts';
 import { encodeConfState } from '../../raft/index.ts';
 import {
   type Engine,
@@ -25,7 +26,7 @@ import { resolveConfig, type ServerConfig } from '../config/config.ts';
 import { returnToOwner } from '../config/data-owner.ts';
 import { keepMembership } from '../membership/members-file.ts';
 import { pathErrors } from '../settings/derived.ts';
-import { ConfigError, type ServerOptions } from '../settings/options.ts';
+import type { ServerOptions } from '../settings/options.ts';
 import { isStateOf } from '../state/snapshot-meta.ts';
 import { isDatabaseFile } from './database.ts';
 import {

@@ -1,10 +1,10 @@
 import type { FounderLoss, PlanChanges } from '../plan.ts';
 import type { Bug } from './bug.ts';
 
-const SEEK = 'server/membership/seek.js';
-const PLACE = 'server/membership/place.js';
+const SEEK = 'member/seeking/seek.js';
+const PLACE = 'member/seeking/place.js';
 const RECOVER = 'server/recovery/recover.js';
-const OLDER_LIFE = 'server/member/older-life.js';
+const OLDER_LIFE = 'server/membership/older-life.js';
 
 /** A run that is over at once, so that the time goes into the scenario after it. */
 const BRIEF: PlanChanges = { members: 1, safetyMs: 1_000, faults: [], watchers: 0, holders: 0 };
@@ -67,12 +67,14 @@ export const FOUNDER_BUGS: readonly Bug[] = [
   },
   {
     name: 'an empty founder of two votes in a cluster that has grown',
-    patches: [{ file: 'server/member/blank-founder.js', find: 'if (!isBlank)', put: 'if (true)' }],
+    patches: [
+      { file: 'server/membership/blank-founder.js', find: 'if (!isBlank)', put: 'if (true)' },
+    ],
     run: after('othersDown'),
   },
   {
     name: 'a majority of empty founders is enough in spite of --founding all',
-    patches: [{ file: 'server/recovery/floor.js', find: "if (rule === 'all')", put: 'if (false)' }],
+    patches: [{ file: 'member/start/floor.js', find: "if (rule === 'all')", put: 'if (false)' }],
     run: after('othersDown'),
   },
   {
@@ -134,7 +136,7 @@ export const FOUNDER_BUGS: readonly Bug[] = [
     name: 'recovery raises the revision by a constant',
     patches: [
       {
-        file: 'server/member/raised-revision.js',
+        file: 'server/membership/raised-revision.js',
         find: 'return micros;',
         put: 'return revision + 1e9;',
       },

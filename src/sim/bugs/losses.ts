@@ -71,7 +71,7 @@ export const LOSS_BUGS: readonly Bug[] = [
     name: 'a rejoining member uses the lowest term that it hears',
     patches: [
       {
-        file: 'server/recovery/floor.js',
+        file: 'member/start/floor.js',
         find: 'return Math.max(...terms);',
         put: 'return Math.min(...terms);',
       },
@@ -81,12 +81,12 @@ export const LOSS_BUGS: readonly Bug[] = [
     name: 'one answer is enough for a rejoining member',
     patches: [
       {
-        file: 'server/recovery/floor.js',
+        file: 'member/start/floor.js',
         find: 'if (terms.length < majority)',
         put: 'if (terms.length < 1)',
       },
       {
-        file: 'server/recovery/floor.js',
+        file: 'member/start/floor.js',
         find: 'if (needsAll && voteless < majority && answers.size < voterCount - 1)',
         put: 'if (false)',
       },
@@ -125,7 +125,7 @@ export const LOSS_BUGS: readonly Bug[] = [
     name: 'an older copy forgets that it has noticed',
     patches: [
       {
-        file: 'server/base/divergence-marker.js',
+        file: 'member/start/divergence-marker.js',
         find: 'await writeFinding(place, finding);',
         put: "if (finding === 'diverged') await writeFinding(place, finding);",
       },

@@ -16,8 +16,8 @@ export const MEMBER_BUGS: readonly Bug[] = [
         put: 'state.log.confIndex > state.log.commitIndex',
       },
       {
-        file: 'server/member/open-changes.js',
-        find: 'leads() && state.appliedTerm === replica.status().term',
+        file: 'member/core.js',
+        find: 'leads() && facts.appliedTerm() === replica.term',
         put: 'leads()',
       },
     ],
@@ -89,7 +89,7 @@ export const MEMBER_BUGS: readonly Bug[] = [
     name: 'a new member gets its vote before it has caught up',
     patches: [
       {
-        file: 'server/membership/member-changes.js',
+        file: 'member/changes/member-changes.js',
         find: 'this.#catchUp.isDone(memberId)',
         put: 'this.#parts.progressOf(memberId) !== null',
       },
@@ -100,7 +100,7 @@ export const MEMBER_BUGS: readonly Bug[] = [
     name: 'a wiped member rejoins under its id although the voters have changed',
     patches: [
       {
-        file: 'server/membership/ask-terms.js',
+        file: 'member/start/ask-terms.js',
         find: 'if (theirs === undefined)',
         put: 'if (true)',
       },

@@ -2,7 +2,7 @@ import type { Composition } from '../plan.ts';
 import type { Bug } from './bug.ts';
 import type { Patch } from './patch.ts';
 
-const PARTS = 'server/base/directory-parts.js';
+const PARTS = 'member/start/directory-parts.js';
 
 /** The run before the composition is over at once. */
 function bug(name: string, composition: Composition, patch: Patch): Bug {
@@ -38,7 +38,7 @@ export const PART_BUGS: readonly Bug[] = [
     put: 'floor',
   }),
   bug('an older copy replays its log onto any state', 'swapped', {
-    file: 'server/recovery/older-copy.js',
+    file: 'member/start/older-copy.js',
     find: 'verdict.entries.filter(',
     put: 'salvage.entries.filter(',
   }),

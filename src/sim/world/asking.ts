@@ -1,4 +1,4 @@
-import type { OpenAskLink } from '../../server/internal.ts';
+import type { OpenAskLink } from '../../member/index.ts';
 import type { Peer } from '../../transport/index.ts';
 import type { Holdings } from './holdings.ts';
 import type { MemberParts } from './member-parts.ts';

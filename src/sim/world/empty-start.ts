@@ -1,19 +1,16 @@
 import type { KnownMembers, MemberRecord, MemberRequest } from '../../api/index.ts';
 import type { Io } from '../../io/index.ts';
-import type { MemberId } from '../../raft/index.ts';
 import {
   addSelf,
   askCaller,
   JoinError,
-  keepNote,
   leaverFor,
-  type Member,
-  MemberRemovedError,
   type Membership,
   type Opening,
-  readNote,
   seek,
-} from '../../server/internal.ts';
+} from '../../member/index.ts';
+import type { MemberId } from '../../raft/index.ts';
+import { keepNote, type Member, MemberRemovedError, readNote } from '../../server/internal.ts';
 import type { Caller } from '../../transport/index.ts';
 import { changeOnce } from '../actors/single-calls.ts';
 import type { Flags, MemberParts } from './member-parts.ts';

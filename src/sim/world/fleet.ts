@@ -1,7 +1,7 @@
 import { decodeMemberCommand } from '../../api/index.ts';
 import { assert } from '../../lib/index.ts';
+import type { Membership } from '../../member/index.ts';
 import type { Entry, MemberId } from '../../raft/index.ts';
-import type { Membership } from '../../server/internal.ts';
 import { membersIn } from '../oracles/configuration.ts';
 import type { ClientDoor } from './client-network.ts';
 import type { Flags, Machine, MemberParts } from './member-parts.ts';

@@ -1,11 +1,11 @@
 import { HIGHEST_LIMITS, type KvService } from '../../api/index.ts';
 import type { Pace } from '../../io/index.ts';
 import type { Work } from '../../lib/index.ts';
+import type { Opening } from '../../member/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import {
   type Member,
   type MemberOptions,
-  type Opening,
   type OpenMemberOptions,
   prefersOthers,
   Stager,

@@ -1,5 +1,6 @@
+import type { FoundingRule, Membership } from '../../member/index.ts';
 import type { MemberId } from '../../raft/index.ts';
-import type { FoundingRule, MemberOptions, Membership } from '../../server/internal.ts';
+import type { MemberOptions } from '../../server/internal.ts';
 import type { Counters } from '../counters.ts';
 import type { SnapshotPhase } from '../faults/snapshot-watch.ts';
 import type { Oracle } from '../oracles/oracle.ts';

@@ -1,7 +1,8 @@
 import type { MemberRecord } from '../../api/index.ts';
 import type { Members } from '../../kv/index.ts';
+import type { Membership } from '../../member/index.ts';
 import type { MemberId } from '../../raft/index.ts';
-import type { MemberOptions, Membership } from '../../server/internal.ts';
+import type { MemberOptions } from '../../server/internal.ts';
 import type { Peer } from '../../transport/index.ts';
 import type { Process } from './process.ts';
 import type { World } from './world.ts';

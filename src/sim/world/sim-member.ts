@@ -1,17 +1,19 @@
 import type { Disk } from '../../io/index.ts';
-import type { MemberId } from '../../raft/index.ts';
 import {
   type DirectoryFacts,
-  discardLife,
   EMPTY_DIRECTORY,
-  EmptyLifeError,
   JoinError,
+  type Opening,
+  planStart,
+} from '../../member/index.ts';
+import type { MemberId } from '../../raft/index.ts';
+import {
+  discardLife,
+  EmptyLifeError,
   type Member,
   type MemberOptions,
   MemberRemovedError,
-  type Opening,
   openMember,
-  planStart,
   settleDiscard,
 } from '../../server/internal.ts';
 import { FLOODING_USER } from '../access/plan.ts';

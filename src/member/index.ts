@@ -1,0 +1,104 @@
+/**
+ * A member of a cluster, for any state machine. `server` and `embed` add their state machine, their
+ * files and their wire formats. The simulator runs the same code.
+ *
+ *   start/        what a data directory allows, and the floor of a member that has lost its log
+ *   seeking/      an empty member finds its cluster, and founds it, joins it or returns to it
+ *   core.ts       the running member: replica, roster, changes, hand-over and removal
+ *   changes/      the leader's decisions about members, and the roster that follows them
+ *   rescue/       a member whose files are gone saves its state
+ *   links.ts      the links to the peers; peer-handlers.ts takes their events
+ *   shutdown.ts   closes a member, and then reports why
+ */
+
+export { initialIds } from './changes/ids.ts';
+export { type ChangeRules, MemberChanges } from './changes/member-changes.ts';
+export type { Awaited } from './changes/missing-founders.ts';
+export { MemberRemovedError, removalOf, stayMs } from './changes/removed.ts';
+export { Roster, sharesAddress, withNewerUrls } from './changes/roster.ts';
+export { blankVerdict, reportedVoters } from './changes/two-founders.ts';
+export { Closers } from './closers.ts';
+export { ConfigError } from './config-error.ts';
+export { type CoreConfig, type CoreParts, MemberCore } from './core.ts';
+export { handOver } from './hand-over.ts';
+export { askLinks, openPeerLinks } from './links.ts';
+export { type ConfiguredMember, type Membership, problemOfName } from './membership.ts';
+export {
+  dialableUrls,
+  IPV4_LOOPBACK,
+  isAnyHost,
+  isLoopback,
+  localhostAddress,
+  ownAddress,
+} from './own-address.ts';
+export type { OwnBulkMessage } from './peer-handlers.ts';
+export { FileWatch } from './rescue/file-watch.ts';
+export {
+  findSaved,
+  isOlderThan,
+  isSavedState,
+  listSaved,
+  type SavedFile,
+  type SavedState,
+  saveSomewhere,
+  unfinishedText,
+} from './rescue/rescue-place.ts';
+export { type RescueParts, watchFiles } from './rescue/watch-files.ts';
+export {
+  addSelf,
+  isAttempt,
+  leaverFor,
+  type Newcomer,
+  namesakeOf,
+  newcomerOf,
+} from './seeking/add-self.ts';
+export { askCaller } from './seeking/ask-caller.ts';
+export { type JoinAnswer, JoinError } from './seeking/join-error.ts';
+export {
+  FOUNDING_RULES,
+  type FoundingRule,
+  membershipIn,
+  prefersNewId,
+  REJOIN_MEMBERS_MIN,
+  recordOf,
+} from './seeking/place.ts';
+export { type Opening, seek } from './seeking/seek.ts';
+export { Shutdown } from './shutdown.ts';
+export {
+  type Answers,
+  type AskOptions,
+  askTerms,
+  type Decide,
+  type OpenAskLink,
+  OtherVotersError,
+} from './start/ask-terms.ts';
+export {
+  type DirectoryParts,
+  isCatchingUp,
+  judgeParts,
+  type ListSource,
+  type Mismatch,
+  mismatchError,
+  type Verdict,
+} from './start/directory-parts.ts';
+export { DivergenceMarker, divergedText, type MarkerLocation } from './start/divergence-marker.ts';
+export { emptyStartOf, floorOf, hasHistory, majorityOf } from './start/floor.ts';
+export { askFloorOfFounder, baseOf, freshLog } from './start/lost-log.ts';
+export { rejoinOlderCopy } from './start/older-copy.ts';
+export {
+  type DirectoryFacts,
+  EMPTY_DIRECTORY,
+  planStart,
+  type StartOptions,
+  type StartPlan,
+  type StartRefusal,
+} from './start/start-plan.ts';
+export {
+  bindAddress,
+  formatUrl,
+  isPeerUrl,
+  isSameUrl,
+  maybeSamePlace,
+  parseUrl,
+  type UrlAddress,
+} from './url.ts';

@@ -1,0 +1,34 @@
+import type { MemberRole } from '../api/index.ts';
+import type { MemberId } from '../raft/index.ts';
+
+const NAME_BYTES_MAX = 128;
+
+/** A member as configured at the start. */
+export interface ConfiguredMember {
+  readonly name: string;
+  readonly peerUrls: readonly string[];
+  readonly memberId: MemberId;
+  /** Default: voter. */
+  readonly role?: MemberRole;
+}
+
+/** A cluster, and this member's place in it. */
+export interface Membership {
+  readonly clusterId: bigint;
+  readonly memberId: MemberId;
+  /** The token from which the ids were derived; null if it is no longer known. */
+  readonly token: string | null;
+  /** All members, this one among them. */
+  readonly members: readonly ConfiguredMember[];
+  /**
+   * The voters at the start of the log. If present, the members come from the cluster's own
+   * records, and flags no longer affect them.
+   */
+  readonly firstVoters?: readonly MemberId[];
+}
+
+/** Null for a name that a member can have. */
+export function problemOfName(name: string): string | null {
+  if (name !== '' && Buffer.byteLength(name) <= NAME_BYTES_MAX && !/[\s=,]/.test(name)) return null;
+  return `'${name}' is not a member name: 1 to ${NAME_BYTES_MAX} bytes, no space, '=' or ','`;
+}

@@ -1,0 +1,81 @@
+import type { ChangeRules, MemberCore } from '../../member/index.ts';
+import type { TransportHandlers } from '../../transport/index.ts';
+import { guardBlankFounder } from '../membership/blank-founder.ts';
+import { SERVER_DEFAULTS } from '../settings/derived.ts';
+import type { MemberState } from '../state/state.ts';
+import type { BackgroundTasks } from './background-tasks.ts';
+import type { Forwarder } from './forwarder.ts';
+import type { MemberOptions } from './member-options.ts';
+import { createForwarder, encodeRefusal, type ServiceParts } from './service.ts';
+
+/* Connects a key/value member to `MemberCore`. */
+
+/** A life that begins now has no other members yet. */
+export function mayHaveGrown({ config }: MemberOptions, { machine }: MemberState): boolean {
+  const own = config.members?.find(({ memberId }) => memberId === config.memberId);
+  return machine.life?.isProvisional === false && own?.peerUrls.some(isChosen) === true;
+}
+
+/** No other machine can call the default address, or a port that the system picks. */
+function isChosen(peerUrl: string): boolean {
+  return peerUrl !== SERVER_DEFAULTS.listenPeerUrl && !/:0\/?$/.test(peerUrl);
+}
+
+interface RuleParts extends Pick<ChangeRules, 'awaited'> {
+  readonly state: MemberState;
+  readonly core: () => MemberCore;
+  readonly service: () => ServiceParts;
+}
+
+export function changeRules({ config, clientUrls }: MemberOptions, parts: RuleParts): ChangeRules {
+  const { state, core, service, awaited } = parts;
+  return {
+    awaited,
+    isStrict: config.isStrictReconfig ?? true,
+    cluster: () => state.machine,
+    refusalOf: (caller) => state.machine.refusalOf(caller, 'root'),
+    infoOf: (id) =>
+      id === config.memberId
+        ? { name: config.name, clientUrls: clientUrls() }
+        : (core().transport?.peerInfo(id) ?? null),
+    encodeOutcome: (outcome) => encodeRefusal(outcome, 'command', service()),
+  };
+}
+
+export function openForwarder(
+  { config, io }: MemberOptions,
+  parts: ServiceParts,
+  state: Pick<MemberState, 'appliedIndex'>,
+  core: MemberCore,
+): Forwarder {
+  return createForwarder(parts, {
+    memberId: config.memberId,
+    clock: io.clock,
+    random: io.random,
+    requestTimeoutMs: config.timing.requestTimeoutMs,
+    send: (message) => core.transport?.sendBulk(message) ?? false,
+    isConnected: (id) => core.isConnected(id),
+    appliedIndex: () => state.appliedIndex,
+  });
+}
+
+/** The core's handlers, behind the checks for another life. `onEmpty` stops the member. */
+export function guardedHandlers(
+  { config }: MemberOptions,
+  core: MemberCore,
+  { olderLife }: BackgroundTasks,
+  onEmpty: (error: Error) => void,
+): TransportHandlers {
+  const { replica, handlers } = core;
+  const step = guardBlankFounder({ config, replica, transport: () => core.transport, onEmpty });
+  return {
+    ...handlers,
+    // A suspended member must not give its new cluster a majority.
+    onMessage: (message) => !olderLife.isSuspended && step(message),
+    onOtherLife: (memberId, isSuccessor) => olderLife.refusedBy(memberId, isSuccessor),
+    onCaller(caller, isRefused) {
+      if (isRefused) olderLife.hear(caller);
+      handlers.onCaller(caller, isRefused);
+    },
+  };
+}
