@@ -87,7 +87,7 @@ test.each([
   ['npm', '20.19', 'npm', ['install']],
   ['pnpm 11', '24', 'npx', [...PNPM, 'add']],
 ])(
-  "the packed client, installed by %s, is small and runs whole programs",
+  'the packed client, installed by %s, is small and runs whole programs',
   async (name, version, installer, words) => {
     const place = await newApplication(name, version);
     await run(installer, [...words, tarballs.client], place);
