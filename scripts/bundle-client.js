@@ -101,7 +101,7 @@ async function bundle({ input, plugins, format, entryFileNames, chunkFileNames }
   return [...written, [`${format}/LICENSES.txt`, licensesOf(output)]];
 }
 
-/** A planted bug edits single modules, so src/sim/bugs/patch.ts puts these back. */
+/** A planted bug edits single modules, so src/sim/campaign/bugs/patch.ts puts these back. */
 function unbundled(module) {
   const file = sourceOf(module);
   const options = { typescript: { rewriteImportExtensions: true, onlyRemoveTypeImports: true } };

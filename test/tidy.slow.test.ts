@@ -10,8 +10,6 @@ const FILE_LINES_MAX = 500;
 const FUNCTION_LINES_MAX = 70;
 const LINE_CHARACTERS_MAX = 100;
 const FOLDER_FILES_MAX = 40;
-/** Files with one longer function, which only connects parts and would not get clearer if split. */
-const WITH_LONG_FUNCTION = ['sim/stage.ts'];
 /** Comments cite this page of gRPC's specification. */
 const FOREIGN_PAGES = ['PROTOCOL-HTTP2.md'];
 /** Entries beside `index.ts`, which let a program load less. */
@@ -112,6 +110,30 @@ describe('ARCHITECTURE.md, the layers of the job engine', () => {
   });
 });
 
+test('of the parts of sim, app and campaign import only the world, and the world neither', () => {
+  const partOf = (path: string) => /^sim\/(?<name>\w+)\//.exec(path)?.groups?.['name'];
+  const parts = new Set(production.flatMap(({ path }) => partOf(path) ?? []));
+  expect([...parts]).toEqual(['app', 'campaign', 'world']);
+  const breaches = production.flatMap((file) => {
+    const own = partOf(file.path);
+    return (own === undefined ? [] : imports(file))
+      .filter((target) => target.startsWith('sim/') && ![own, 'world'].includes(partOf(target)))
+      .map((target) => `${file.path} imports ${target}`);
+  });
+  expect(breaches).toEqual([]);
+});
+
+test.each([
+  ['sim/app/index.ts', 'sim/world/sim-member.ts', /^sim\/campaign\//],
+  ['embed/index.ts', 'member/core.ts', /^server\//],
+])('%s loads %s, and nothing of %s', (entry, needed, unwanted) => {
+  const graph = new Map(production.map((file) => [file.path, runtimeImports(file)]));
+  const loaded = new Set([entry]);
+  for (const path of loaded) for (const next of graph.get(path) ?? []) loaded.add(next);
+  expect(loaded).toContain(needed);
+  expect([...loaded].filter((path) => unwanted.test(path))).toEqual([]);
+});
+
 test('no import cycles between files', () => {
   const graph = new Map(production.map((file) => [file.path, runtimeImports(file)]));
   expect(findCycle(graph)).toBeNull();
@@ -173,10 +195,7 @@ test(`no line has more than ${LINE_CHARACTERS_MAX} characters`, () => {
 });
 
 test(`no function of production code has more than ${FUNCTION_LINES_MAX} lines of code`, () => {
-  const long = production.flatMap((file) => longFunctions(file.ast));
-  const others = long.filter(({ at }) => !WITH_LONG_FUNCTION.some((path) => at.startsWith(path)));
-  expect(others).toEqual([]);
-  expect(long).toHaveLength(WITH_LONG_FUNCTION.length);
+  expect(production.flatMap((file) => longFunctions(file.ast))).toEqual([]);
 });
 
 test(`no folder holds more than ${FOLDER_FILES_MAX} production files directly`, () => {

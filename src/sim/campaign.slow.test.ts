@@ -1,7 +1,7 @@
 import { dirname, join } from 'node:path';
 import { expect, inject, test } from 'vitest';
 import { singleKey } from '../api/index.ts';
-import { MUST_HAPPEN, neverHappened } from './campaign.ts';
+import { MUST_HAPPEN, neverHappened } from './campaign/campaign.ts';
 import {
   CALLS,
   Counters,
@@ -13,7 +13,7 @@ import {
   runCampaign,
   runHere,
 } from './index.ts';
-import { callsIn } from './matrix.ts';
+import { callsIn } from './world/matrix.ts';
 
 const WORKER = join(dirname(dirname(inject('quorateMain'))), 'sim', 'worker.js');
 

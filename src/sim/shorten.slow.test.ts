@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { BUGS } from './bugs/all.ts';
+import { BUGS } from './campaign/bugs/all.ts';
 import { type PlanChanges, shorten, simulate } from './index.ts';
 
 const CHANGES: PlanChanges = {
@@ -20,7 +20,7 @@ test('a failure is shortened to the single faults that it needs, and they suffic
     failed = await simulate(++seed, options);
   }
   expect(failed.failure, `seeds 1 to ${seed}`).not.toBeNull();
-  const { changes, result } = await shorten(failed, options);
+  const { changes, result } = await shorten(failed, options, simulate);
   expect(result.faults.length, `seed ${seed}`).toBeLessThanOrEqual(FAULTS_MAX);
   expect(result.faults.length).toBeLessThan(failed.faults.length);
   expect(result.faults.map(({ kind }) => kind)).toContain('powerCut');

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { WATCH_BUGS } from './bugs/watches.ts';
+import { WATCH_BUGS } from './campaign/bugs/watches.ts';
 import { hunt, runHere, simulate } from './index.ts';
 
 test('watches meet faults, compactions and slow readers, and none is wrong', async () => {

@@ -18,7 +18,7 @@ import { memoryDisk, silentLog } from '../../src/io/index.ts';
 import type { Member } from '../../src/server/internal.ts';
 import { context } from '../../src/sim/app/context.ts';
 import type { Incarnation } from '../../src/sim/app/incarnation.ts';
-import type { Stage } from '../../src/sim/stage.ts';
+import type { Cluster } from '../../src/sim/world/cluster.ts';
 import { memoryEngines } from '../../src/store/index.ts';
 import { type Point, passing, type Site } from './shop.ts';
 
@@ -48,7 +48,7 @@ export function currentProcess(): Incarnation {
 }
 
 /** The true time. The clocks of simulated applications begin there too. */
-export function wallMsOf({ world }: Stage): number {
+export function wallMsOf({ world }: Cluster): number {
   return Date.UTC(2024, 0, 1, 12) + world.nowMs;
 }
 
@@ -56,13 +56,13 @@ export function wallMsOf({ world }: Stage): number {
 export class SimulatedBackup {
   /** The share of the bucket's calls that fail. */
   failureRate: number;
-  readonly #stage: Stage;
+  readonly #stage: Cluster;
   readonly #archive = memoryBucket();
   readonly #reported: Point[] = [];
   /** The bucket forbids overwriting, and the backup deletes nothing. */
   readonly #isLocked: boolean;
 
-  constructor(stage: Stage) {
+  constructor(stage: Cluster) {
     const stream = stage.world.stream('bucket');
     this.#stage = stage;
     this.#isLocked = stream.chance(0.5);
@@ -132,7 +132,7 @@ export class SimulatedBackup {
   }
 }
 
-function ioOf(stage: Stage): BackupIo {
+function ioOf(stage: Cluster): BackupIo {
   const { clock, random } = currentProcess();
   return {
     clock,
@@ -191,7 +191,7 @@ function ioOf(stage: Stage): BackupIo {
 }
 
 /** A connection to one process of a member. The result runs work there, across the network. */
-function connect(stage: Stage, { endpoints, signal }: MembersOptions) {
+function connect(stage: Cluster, { endpoints, signal }: MembersOptions) {
   const { clients, members } = stage;
   const own = currentProcess();
   const host = String(endpoints[0]).replace(/:.*/, '');

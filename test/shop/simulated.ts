@@ -8,8 +8,8 @@ import { Machine, type Program } from '../../src/sim/app/machine.ts';
 import { drawAppPlan } from '../../src/sim/app/plan.ts';
 import type { Point } from '../../src/sim/app/points.ts';
 import { Scene } from '../../src/sim/app/scene.ts';
-import { Faults } from '../../src/sim/faults/faults.ts';
-import type { Plan } from '../../src/sim/plan.ts';
+import { Faults } from '../../src/sim/world/faults/faults.ts';
+import type { ClusterPlan } from '../../src/sim/world/plan.ts';
 import { auditArchive, auditShop } from './audit.ts';
 import { operate, stock } from './operator.ts';
 import { Shop } from './shop.ts';
@@ -64,7 +64,7 @@ export function simulateShop(
   });
 }
 
-function planOf(seed: number): Plan {
+function planOf(seed: number): ClusterPlan {
   const members = seed % 5 === 1 ? 3 : 1;
   const plan = drawAppPlan(seed, ['kill', 'pause', 'network', 'clock', 'cluster'], { members });
   return {
@@ -115,7 +115,7 @@ async function play(
     archiver,
     start('terminal', ({ signal }) => terminal.serve(signal)),
   );
-  const faults = new Faults(stage, (_, later) => new AppInjector(scene, targets, later).inject);
+  const faults = new Faults(stage, (later) => new AppInjector(scene, targets, later).inject);
   const operator = start('operator', ({ clerk }) => operate(shop, clerk));
   faults.start();
   await scene.run(FAULTS_MS, () => operator.result !== null);

@@ -5,7 +5,7 @@ import { describe, expect, inject, onTestFinished, test, vi } from 'vitest';
 import { seedsOr } from '../../src/io/testing/variables.ts';
 import { SimulationError, simulate } from '../../src/sim/app/index.ts';
 import { pageDirectory } from '../../src/sim/app/testing/directory.ts';
-import { type Patch, patchedCopy } from '../../src/sim/bugs/patch.ts';
+import { type Patch, patchedCopy } from '../../src/sim/campaign/bugs/patch.ts';
 import { BOOKING, MISTAKES, MOVING, type Program } from './programs.ts';
 import { RECIPES } from './recipe-programs.ts';
 

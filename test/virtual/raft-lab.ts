@@ -1,8 +1,8 @@
 import { ByteWriter } from '../../src/lib/index.ts';
 import type { Entry } from '../../src/raft/index.ts';
 import { decodeBatch, type ProposeOutcome, type ReplicaStatus } from '../../src/replica/index.ts';
-import { Counters } from '../../src/sim/counters.ts';
-import { Oracle } from '../../src/sim/oracles/oracle.ts';
+import { Counters } from '../../src/sim/world/counters.ts';
+import { Oracle } from '../../src/sim/world/observers/oracle.ts';
 import { PeerNetwork } from '../../src/sim/world/peer-network.ts';
 import { World } from '../../src/sim/world/world.ts';
 import { encodeMessage } from '../../src/transport/index.ts';

@@ -12,7 +12,7 @@ import {
 } from '../../src/replica/index.ts';
 import { MemoryWal } from '../../src/replica/testing/memory-wal.ts';
 import { MemoryStorage } from '../../src/replica/testing/recorder.ts';
-import type { Oracle } from '../../src/sim/oracles/oracle.ts';
+import type { Oracle } from '../../src/sim/world/observers/oracle.ts';
 import type { PeerEndpoint, PeerNetwork } from '../../src/sim/world/peer-network.ts';
 import type { Process } from '../../src/sim/world/process.ts';
 import type { Stream } from '../../src/sim/world/streams.ts';

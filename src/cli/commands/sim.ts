@@ -255,7 +255,7 @@ async function explain(
   const found = failed.faults.length;
   const endMs = performance.now() + SHORTEN_MS_MAX;
   const isOver = (): boolean => host.signal.aborted || performance.now() >= endMs;
-  const shortest = await shorten(failed, changes, isOver);
+  const shortest = await shorten(failed, changes, simulate, isOver);
   const last: string[] = [];
   const result = await simulate(seed, {
     ...shortest.changes,

@@ -1,7 +1,7 @@
 import { decodeCommand, type ExecuteRequest } from '../../api/index.ts';
 import { deferred, unreachable } from '../../lib/index.ts';
-import type { Harm } from '../faults/inject.ts';
-import type { FaultKind } from '../plan.ts';
+import type { Harm } from '../world/faults/faults.ts';
+import type { FaultKind } from '../world/plan.ts';
 import { setClock, setReach } from './faults.ts';
 import type { Incarnation } from './incarnation.ts';
 import { APP_LIMITS } from './limits.ts';

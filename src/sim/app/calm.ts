@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expectFunction, refuseOptions } from '../../client/internal.ts';
-import type { Plan } from '../plan.ts';
 import type { Event } from '../world/event-queue.ts';
+import type { ClusterPlan } from '../world/plan.ts';
 import { SimulationError } from './error.ts';
 import { withVirtualGlobals } from './globals.ts';
 import { APP_LIMITS } from './limits.ts';
@@ -41,7 +41,7 @@ export async function withVirtualCluster<T>(
 
 /** The same with another plan, for this project's own tests. */
 export async function withCalmScene<T>(
-  plan: Plan,
+  plan: ClusterPlan,
   test: (cluster: VirtualCluster, scene: Scene) => T | Promise<T>,
 ): Promise<T> {
   return await withVirtualGlobals('withVirtualCluster', async () => {

@@ -1,5 +1,6 @@
-import { type Harm, type Inject, injectorOf, type Scheduler } from '../faults/inject.ts';
-import type { FaultPlan } from '../plan.ts';
+import type { Harm, Inject, Scheduler } from '../world/faults/faults.ts';
+import { MachineFaults } from '../world/faults/machines.ts';
+import type { FaultPlan } from '../world/plan.ts';
 import type { Stream } from '../world/streams.ts';
 import type { Incarnation } from './incarnation.ts';
 import { APP_LIMITS } from './limits.ts';
@@ -42,19 +43,19 @@ export class PendingFaults {
   }
 }
 
-/** Strikes the processes of an application, and leaves the members to the store's injector. */
+/** Strikes the processes of an application, and leaves the members to `MachineFaults`. */
 export class AppInjector {
   readonly #scene: Scene;
   readonly #targets: readonly Machine[];
   readonly #scheduler: Scheduler;
-  readonly #ofCluster: Inject;
+  readonly #ofCluster: MachineFaults;
   readonly #cutOff = new Set<Machine>();
 
   constructor(scene: Scene, targets: readonly Machine[], scheduler: Scheduler) {
     this.#scene = scene;
     this.#targets = targets;
     this.#scheduler = scheduler;
-    this.#ofCluster = injectorOf(scene.stage, scheduler);
+    this.#ofCluster = new MachineFaults(scene.stage, scheduler);
   }
 
   readonly inject: Inject = (fault, stream) => {
@@ -82,7 +83,7 @@ export class AppInjector {
         return this.#noted(fault, 'network', broken === 0 ? null : harm);
       }
       default:
-        return this.#noted(fault, 'cluster', this.#ofCluster(fault, stream));
+        return this.#noted(fault, 'cluster', this.#ofCluster.inject(fault, stream));
     }
   };
 

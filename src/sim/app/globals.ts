@@ -10,7 +10,7 @@ import {
   type WatchedQueue,
   type WatchedSchedule,
 } from '../../io/index.ts';
-import { together } from '../bugs/bug.ts';
+import { together } from '../world/replacing.ts';
 import { context, outside } from './context.ts';
 import type { Incarnation } from './incarnation.ts';
 import type { Call } from './journal.ts';

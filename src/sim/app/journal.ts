@@ -1,9 +1,8 @@
 import type { Answer, KvError, Operation, Query } from '../../api/index.ts';
 import type { WatchedQueue } from '../../io/index.ts';
-import type { FaultRecord } from '../faults/faults.ts';
-import type { Harm } from '../faults/inject.ts';
-import type { FaultKind } from '../plan.ts';
-import type { Recording } from '../recording.ts';
+import type { FaultRecord, Harm } from '../world/faults/faults.ts';
+import type { FaultKind } from '../world/plan.ts';
+import type { Recording } from '../world/recording.ts';
 import type { World } from '../world/world.ts';
 import { callerLines } from './callers.ts';
 import { answerText, plainKeyOf, queueText, requestText, seconds } from './words.ts';

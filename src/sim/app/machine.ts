@@ -1,10 +1,10 @@
 import { KvError } from '../../api/index.ts';
 import type { Clerk } from '../../client/index.ts';
 import type { Disk } from '../../io/index.ts';
-import type { Harm } from '../faults/inject.ts';
-import { Violation } from '../violation.ts';
+import type { Harm } from '../world/faults/faults.ts';
 import type { Process } from '../world/process.ts';
 import { Device, openDevice } from '../world/sim-disk.ts';
+import { Violation } from '../world/violation.ts';
 import { outside } from './context.ts';
 import { Incarnation } from './incarnation.ts';
 import { APP_LIMITS } from './limits.ts';

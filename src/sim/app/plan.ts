@@ -1,4 +1,10 @@
-import { DRIFT_MIN, drawPlan, type FaultKind, type Plan, type PlanChanges } from '../plan.ts';
+import {
+  type ClusterChanges,
+  type ClusterPlan,
+  DRIFT_MIN,
+  drawCluster,
+  type FaultKind,
+} from '../world/plan.ts';
 import { Stream } from '../world/streams.ts';
 import { APP_LIMITS } from './limits.ts';
 import type { Fault } from './types.ts';
@@ -27,13 +33,17 @@ const GAPS_MS: Partial<Record<FaultKind, readonly number[]>> = {
 /** Share of the seeds whose cluster has three members. */
 const THREE_MEMBERS = 0.25;
 
-/** Draws the run of an application: the store's own plan, without its actors. */
-export function drawAppPlan(seed: number, faults: readonly Fault[], changes: PlanChanges): Plan {
+/** Draws the run of an application, on a cluster that is cheap to simulate. */
+export function drawAppPlan(
+  seed: number,
+  faults: readonly Fault[],
+  changes: ClusterChanges,
+): ClusterPlan {
   const stream = new Stream(seed, 'plan application');
   // To a process, a restart looks much like a failover, and one member costs a third.
   const members = stream.chance(THREE_MEMBERS) ? 3 : 1;
-  const drawn = drawPlan(seed, { members, access: false, ...changes });
-  const calm = drawPlan(seed, { quiet: true });
+  const drawn = drawCluster(seed, { members, ...changes });
+  const calm = drawCluster(seed, { quiet: true });
   const { clients } = faults.includes('network') ? drawn : calm;
   const { peers } = faults.includes('cluster') ? drawn : calm;
   return {
@@ -59,10 +69,6 @@ export function drawAppPlan(seed: number, faults: readonly Fault[], changes: Pla
         return isOn && faults.includes(fault as Fault) ? plan : [];
       }),
     ),
-    clerks: [],
-    etcdClients: [],
-    watchers: [],
-    holders: [],
   };
 }
 
@@ -75,7 +81,7 @@ const SLEEPING_TIMING = {
 };
 
 /** One member and no random faults. */
-export function aimedPlan(seed: number, safetyMs: number): Plan {
+export function aimedPlan(seed: number, safetyMs: number): ClusterPlan {
   return {
     ...drawAppPlan(seed, [], { safetyMs, members: 1, quiet: true }),
     timing: SLEEPING_TIMING,
@@ -83,7 +89,7 @@ export function aimedPlan(seed: number, safetyMs: number): Plan {
 }
 
 /** One fast member. */
-export function calmPlan(): Plan {
+export function calmPlan(): ClusterPlan {
   const plan = drawAppPlan(1, [], { members: 1, quiet: true });
   return {
     ...plan,

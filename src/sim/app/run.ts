@@ -1,8 +1,8 @@
 import { asError } from '../../lib/index.ts';
-import { Faults } from '../faults/faults.ts';
-import type { PlanChanges } from '../plan.ts';
-import type { Recording } from '../recording.ts';
-import type { RunResult } from '../simulate.ts';
+import { Faults } from '../world/faults/faults.ts';
+import type { ClusterChanges } from '../world/plan.ts';
+import type { Recording } from '../world/recording.ts';
+import type { RunResult } from '../world/run-result.ts';
 import { AimedFaults } from './aim.ts';
 import { AppInjector, heal } from './faults.ts';
 import type { Journal } from './journal.ts';
@@ -40,7 +40,7 @@ export interface Aiming {
 /** It is the same for all seeds, so that each seed can be replayed alone. */
 export const REHEARSAL_SEED = 1;
 
-export interface RunChanges extends PlanChanges {
+export interface RunChanges extends ClusterChanges {
   readonly recording?: Recording | null;
   readonly aiming?: Aiming | null;
 }
@@ -65,7 +65,7 @@ export async function runApp(
   const { stage, journal } = scene;
   const { world, clients, counters, matrix } = stage;
   const machines: Machine[] = [];
-  const faults = new Faults(stage, (_, later) => new AppInjector(scene, machines, later).inject);
+  const faults = new Faults(stage, (later) => new AppInjector(scene, machines, later).inject);
   const haveEnded = (): boolean => machines.every(({ result }) => result !== null);
   const aim = new AimedFaults(scene, machines, aiming?.points ?? []);
   let [overtimeMs, wasStopped] = [0, false];

@@ -1,8 +1,8 @@
-import { LifeOracle } from '../oracles/life-oracle.ts';
-import type { Plan } from '../plan.ts';
-import type { Recording } from '../recording.ts';
-import { type Stage, setStage } from '../stage.ts';
-import { Violation } from '../violation.ts';
+import { buildCluster, type Cluster } from '../world/cluster.ts';
+import { LifeOracle } from '../world/observers/life-oracle.ts';
+import type { ClusterPlan } from '../world/plan.ts';
+import type { Recording } from '../world/recording.ts';
+import { Violation } from '../world/violation.ts';
 import type { AimedFaults } from './aim.ts';
 import { Backlog } from './backlog.ts';
 import { PendingFaults } from './faults.ts';
@@ -22,7 +22,7 @@ class IdleOracle extends LifeOracle {
 
 /** A virtual cluster and the machines of an application, for one run. */
 export class Scene {
-  readonly stage: Stage;
+  readonly stage: Cluster;
   readonly journal: Journal;
   readonly sockets: Sockets;
   readonly traps = new PendingFaults();
@@ -41,10 +41,10 @@ export class Scene {
   isOver = false;
 
   /** With a recording, the journal describes every call. That changes no event. */
-  constructor(plan: Plan, recording: Recording | null) {
+  constructor(plan: ClusterPlan, recording: Recording | null) {
     const oracleOf = (...given: ConstructorParameters<typeof IdleOracle>) =>
       new IdleOracle(...given);
-    this.stage = setStage(plan, { trace: null, planted: {}, recording, oracleOf });
+    this.stage = buildCluster(plan, { trace: null, planted: {}, recording, oracleOf });
     this.journal = new Journal(this.stage.world, recording);
     this.sockets = new Sockets(this.stage);
   }

@@ -1,5 +1,5 @@
 import type { Address, Connection, ConnectionHandlers, Listener, Network } from '../../io/index.ts';
-import type { Stage } from '../stage.ts';
+import type { Cluster } from '../world/cluster.ts';
 import type { Stream } from '../world/streams.ts';
 import type { Incarnation } from './incarnation.ts';
 
@@ -16,14 +16,14 @@ interface Listening {
  * own name. Bytes from and to an isolated machine wait, as they do through retransmission.
  */
 export class Sockets {
-  readonly #stage: Stage;
+  readonly #stage: Cluster;
   readonly #stream: Stream;
   readonly #listeners = new Map<string, Listening>();
   readonly #isolated = new Set<string>();
   readonly #ends = new Set<SocketEnd>();
   #port = FIRST_FREE_PORT;
 
-  constructor(stage: Stage) {
+  constructor(stage: Cluster) {
     this.#stage = stage;
     this.#stream = stage.world.stream('sockets');
   }

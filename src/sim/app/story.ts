@@ -2,9 +2,9 @@ import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { runPage } from '../page/page.ts';
-import { Recording } from '../recording.ts';
-import { promiseOf, type Shortened, shorten } from '../shorten.ts';
+import { runPage } from '../world/page/page.ts';
+import { Recording } from '../world/recording.ts';
+import { promiseOf, type Shortened, shorten } from '../world/shorten.ts';
 import { SimulationError } from './error.ts';
 import type { CallNote, Journal } from './journal.ts';
 import { APP_LIMITS } from './limits.ts';
@@ -62,7 +62,8 @@ async function fewestFaults(app: Application, failed: AppRun): Promise<Shortened
   };
   const isOver = (): boolean => events > APP_LIMITS.shorteningEventsMax;
   const simplest = await withOneKind(failed, (only) => rerun(failed.seed, only));
-  return (await shorten(simplest?.result ?? failed, simplest?.changes, isOver, rerun)).changes;
+  return (await shorten(simplest?.result ?? failed, simplest?.changes ?? {}, rerun, isOver))
+    .changes;
 }
 
 /** Most failures need one kind of fault. Dropping the others at once saves many runs. */

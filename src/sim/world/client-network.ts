@@ -19,13 +19,13 @@ import type {
   Endpoint,
 } from '../../client/index.ts';
 import { type ClerkSupport, ExecuteSession } from '../../server/internal.ts';
-import type { Counters } from '../counters.ts';
-import { type ClientCall, callsIn } from '../matrix.ts';
-import { Violation } from '../violation.ts';
 import { balanced, HIDDEN_HOST } from './balancer.ts';
+import type { Counters } from './counters.ts';
 import { Line } from './line.ts';
+import { type ClientCall, callsIn } from './matrix.ts';
 import type { Process } from './process.ts';
 import type { Stream } from './streams.ts';
+import { Violation } from './violation.ts';
 import type { World } from './world.ts';
 
 /** How clients' connections behave. */

@@ -1,6 +1,6 @@
-import type { Oracle } from '../oracles/oracle.ts';
 import type { DirectoryPart, DiskCopy } from './member-parts.ts';
 import type { MembersNote } from './members-note.ts';
+import type { Oracle } from './observers/oracle.ts';
 import type { SimMember } from './sim-member.ts';
 
 const FOLDERS: Readonly<Record<DirectoryPart, string>> = {

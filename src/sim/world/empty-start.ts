@@ -12,10 +12,10 @@ import {
 import type { MemberId } from '../../raft/index.ts';
 import { keepNote, type Member, MemberRemovedError, readNote } from '../../server/internal.ts';
 import type { Caller } from '../../transport/index.ts';
-import { changeOnce } from '../actors/single-calls.ts';
 import type { Flags, MemberParts } from './member-parts.ts';
 import { peerUrlOf } from './members-note.ts';
 import type { Host } from './peer-ports.ts';
+import { changeOnce } from './single-calls.ts';
 
 /** As in `joinCluster`. */
 const ANSWERS_WITHIN_MS = 10_000;

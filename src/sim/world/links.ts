@@ -1,9 +1,9 @@
-import type { Stage } from '../stage.ts';
+import type { Cluster } from './cluster.ts';
 import type { SimMember } from './sim-member.ts';
 
 /** The directed links between a member and all others. */
 export function linksOf(
-  { members }: Pick<Stage, 'members'>,
+  { members }: Pick<Cluster, 'members'>,
   member: SimMember,
   which: 'outgoing' | 'incoming' | 'all',
 ): [SimMember, SimMember][] {

@@ -11,18 +11,18 @@ import {
   Stager,
 } from '../../server/internal.ts';
 import type { Peer, Transport, TransportHandlers } from '../../transport/index.ts';
-import { keptAnswers } from '../oracles/kept-answers.ts';
-import { watched } from '../oracles/patience.ts';
-import { Violation } from '../violation.ts';
 import { askLinks } from './asking.ts';
 import type { ClientDoor } from './client-network.ts';
 import { askSimCaller } from './empty-start.ts';
 import type { Holdings } from './holdings.ts';
 import type { MemberParts } from './member-parts.ts';
 import type { MembersNote } from './members-note.ts';
+import { keptAnswers } from './observers/kept-answers.ts';
+import { watched } from './observers/patience.ts';
 import type { PeerEndpoint } from './peer-network.ts';
 import type { Host } from './peer-ports.ts';
 import { wakingClock } from './process.ts';
+import { Violation } from './violation.ts';
 import type { World } from './world.ts';
 
 /** A process that is about to open its member. */

@@ -1,20 +1,23 @@
 import type { FoundingRule, Membership } from '../../member/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import type { MemberOptions } from '../../server/internal.ts';
-import type { Counters } from '../counters.ts';
-import type { SnapshotPhase } from '../faults/snapshot-watch.ts';
-import type { Oracle } from '../oracles/oracle.ts';
-import type { Planted } from '../planted.ts';
-import type { Preferences } from '../preference.ts';
-import type { Recording } from '../recording.ts';
 import type { ClientNetwork } from './client-network.ts';
+import type { Counters } from './counters.ts';
 import type { MembersNote } from './members-note.ts';
+import type { Oracle } from './observers/oracle.ts';
+import type { SnapshotPhase } from './observers/snapshot-watch.ts';
 import type { PeerNetwork } from './peer-network.ts';
 import type { PeerPlace } from './peer-place.ts';
 import type { PeerPorts } from './peer-ports.ts';
+import type { Preferences } from './plan.ts';
+import type { Planted } from './planted.ts';
 import type { Process } from './process.ts';
+import type { Recording } from './recording.ts';
 import type { DiskSpeed } from './sim-disk.ts';
 import type { World } from './world.ts';
+
+/** Leaders treat this user as one who floods them, and hold its commands. */
+export const FLOODING_USER = 'u2';
 
 /** State shared by all members of a run. */
 export interface MemberParts {

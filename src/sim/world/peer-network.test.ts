@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { Counters } from '../counters.ts';
+import { Counters } from './counters.ts';
 import { PeerNetwork } from './peer-network.ts';
 import { World } from './world.ts';
 

@@ -16,8 +16,8 @@ import {
   type Transport,
   type TransportHandlers,
 } from '../../transport/index.ts';
-import type { Counters } from '../counters.ts';
 import { AddressBooks } from './address-books.ts';
+import type { Counters } from './counters.ts';
 import { Line } from './line.ts';
 import type { Process } from './process.ts';
 import type { Stream } from './streams.ts';

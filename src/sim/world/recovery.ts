@@ -1,13 +1,13 @@
 import { asError, assert } from '../../lib/index.ts';
 import { openStoredSurvivor, readMembership, readNote } from '../../server/internal.ts';
-import { tracedLog } from '../oracles/utterances.ts';
-import { Violation } from '../violation.ts';
 import { Holdings } from './holdings.ts';
 import { optionsOf } from './member-links.ts';
 import type { Machine, MemberParts } from './member-parts.ts';
+import { tracedLog } from './observers/utterances.ts';
 import { settlingClock } from './process.ts';
 import { openDevice } from './sim-disk.ts';
 import type { SimMember } from './sim-member.ts';
+import { Violation } from './violation.ts';
 
 const ENDS_WITHIN_MS = 60_000;
 

@@ -16,19 +16,23 @@ import {
   openMember,
   settleDiscard,
 } from '../../server/internal.ts';
-import { FLOODING_USER } from '../access/plan.ts';
-import { Lag } from '../faults/lag.ts';
-import { SnapshotWatch } from '../faults/snapshot-watch.ts';
-import { Memory } from '../oracles/memory.ts';
-import type { Shown } from '../oracles/oracle.ts';
-import { defectOf, isOfDamage, isOfOtherVoters, tracedLog } from '../oracles/utterances.ts';
-import { Violation } from '../violation.ts';
 import type { ClientDoor } from './client-network.ts';
 import { copyDisk } from './disk-copy.ts';
 import { HeldBack, NewId, startEmpty } from './empty-start.ts';
 import { Holdings, holdingClock } from './holdings.ts';
 import { linkPeers, openDoor, optionsOf } from './member-links.ts';
-import type { Death, DiskCopy, Machine, MemberParts } from './member-parts.ts';
+import {
+  type Death,
+  type DiskCopy,
+  FLOODING_USER,
+  type Machine,
+  type MemberParts,
+} from './member-parts.ts';
+import { Lag } from './observers/lag.ts';
+import { Memory } from './observers/memory.ts';
+import type { Shown } from './observers/oracle.ts';
+import { SnapshotWatch } from './observers/snapshot-watch.ts';
+import { defectOf, isOfDamage, isOfOtherVoters, tracedLog } from './observers/utterances.ts';
 import type { PeerPlace } from './peer-place.ts';
 import type { Host } from './peer-ports.ts';
 import { type Process, type Skew, settlingClock } from './process.ts';
@@ -36,6 +40,7 @@ import type { Restoration } from './restored-disk.ts';
 import { Device, openDevice } from './sim-disk.ts';
 import { type StateDamage, StateDevice } from './sim-engines.ts';
 import type { Stream } from './streams.ts';
+import { Violation } from './violation.ts';
 
 /** How long a machine without trouble is down. */
 const RESTART_MS = 100;

@@ -1,0 +1,87 @@
+import { type Caller, encodeCall, type KvService, type Reply } from '../../../api/index.ts';
+import { serviceOf } from '../../../server/internal.ts';
+import { type ClientDoor, wrapDoor } from '../../world/client-network.ts';
+import type { Replay } from '../oracles/replay.ts';
+import { type AccessJudge, verdictIn } from './judge.ts';
+
+/** Upper bound on the size of a refusal. */
+const REFUSAL_BYTES_MAX = 300;
+
+/**
+ * Maps places to users. As in production, a member binds a connection to the user who has logged
+ * in. The login counts until a member refuses it. All other places call as the cluster itself, so
+ * that they work as if there were no users.
+ */
+export class Callers {
+  readonly #users: ReadonlyMap<string, string>;
+  readonly #replay: Replay;
+  readonly #judge: AccessJudge;
+  /** By place. */
+  readonly #proofs = new Map<string, Caller>();
+
+  /** `users` maps each place to the user who calls from it. */
+  constructor(parts: {
+    readonly users: ReadonlyMap<string, string>;
+    readonly replay: Replay;
+    readonly judge: AccessJudge;
+  }) {
+    this.#users = parts.users;
+    this.#replay = parts.replay;
+    this.#judge = parts.judge;
+  }
+
+  /** A member as it is seen from a place. */
+  doorFrom(place: string, door: ClientDoor): ClientDoor {
+    const user = this.#users.get(place);
+    if (user === undefined) return wrapDoor(door, (service) => this.#ofCluster(service));
+    const caller = door.access.state.enabled ? this.#proofOf(place, user, door) : undefined;
+    const bound = (one: KvService): KvService =>
+      serviceOf(this.#noticing(place, this.#judge.watched(one, place)), caller);
+    return wrapDoor(door, bound);
+  }
+
+  /** Renews the credentials of a refused clerk. False if none are available. */
+  renew(place: string): boolean {
+    this.#proofs.delete(place);
+    return true;
+  }
+
+  #proofOf(place: string, user: string, { access }: ClientDoor): Caller {
+    const known = this.#proofs.get(place);
+    if (known?.user === user) return known;
+    const proof = { user, revision: access.state.revision };
+    this.#proofs.set(place, proof);
+    return proof;
+  }
+
+  /** Single-call clients have no connection that would report invalid credentials. */
+  #noticing(place: string, service: KvService): KvService {
+    const noticed = (reply: Reply): Reply => {
+      return (answer) => {
+        if (isOfVoidProof(answer)) this.renew(place);
+        reply(answer);
+      };
+    };
+    return {
+      execute: (command, reply) => service.execute(command, noticed(reply)),
+      read: (query, reply) => service.read(query, noticed(reply)),
+      status: () => service.status(),
+    };
+  }
+
+  #ofCluster(service: KvService): KvService {
+    return {
+      execute: (command, reply) => {
+        service.execute(encodeCall({ caller: null, command }), reply);
+      },
+      read: (query, reply) => service.read({ ...query, caller: null }, reply),
+      status: () => service.status(),
+    };
+  }
+}
+
+function isOfVoidProof(answer: Uint8Array): boolean {
+  if (answer.length > REFUSAL_BYTES_MAX) return false;
+  const verdict = verdictIn(answer);
+  return verdict === 'TOKEN_OLD' || verdict === 'LOGIN_REQUIRED';
+}

@@ -1,0 +1,36 @@
+import type { Stream } from '../../world/streams.ts';
+
+/** Access control in a run: who there is, and how often an administrator changes something. */
+export interface AccessPlan {
+  /** Names of users; clerks and clients of etcd are shared out among them. */
+  readonly users: readonly string[];
+  /** Mean time between two changes, milliseconds. */
+  readonly meanMs: number;
+  readonly writers: readonly AccessWriterPlan[];
+}
+
+/** The plan of an application that also tries forbidden calls. */
+export interface AccessWriterPlan {
+  readonly name: string;
+  readonly user: string;
+  /** Mean pause between two calls, milliseconds. */
+  readonly thinkMs: number;
+  readonly timeoutMs: number;
+}
+
+/** Share of the runs that have access control. */
+const SHARE = 0.25;
+
+/** `wanted`: whether there is access control; absent: the seed decides. */
+export function drawAccess(stream: Stream, wanted?: boolean): AccessPlan | null {
+  const isOn = stream.chance(SHARE);
+  const users = ['u1', 'u2', 'u3', 'u4'].slice(0, 2 + stream.below(3));
+  const meanMs = stream.pick([100, 200, 500]);
+  const writers = Array.from({ length: 2 }, (_, i) => ({
+    name: `a${i + 1}`,
+    user: stream.pick(users),
+    thinkMs: stream.pick([100, 200]),
+    timeoutMs: 2_000,
+  }));
+  return (wanted ?? isOn) ? { users, meanMs, writers } : null;
+}

@@ -1,0 +1,116 @@
+import { decodeAnswer, encodeCommand, singleKey } from '../../../api/index.ts';
+import { utf8Bytes } from '../../../lib/index.ts';
+import type { Process } from '../../world/process.ts';
+import { callOnce } from '../../world/single-calls.ts';
+import type { Stream } from '../../world/streams.ts';
+import type { Stage } from '../stage.ts';
+
+/** Mean time between two calls to one machine. */
+const THINK_MS = 200;
+/** Only the first life of the cluster has this key. */
+const MARK = utf8Bytes('mark');
+
+/** A write or a linearizable read that succeeded. */
+export interface Probed {
+  readonly host: string;
+  readonly sentMs: number;
+  /** How long the process at that address had been listening when the call was sent. */
+  readonly listenedMs: number;
+  readonly revision: number;
+  readonly isOfFirstLife: boolean;
+  /** The key and value of a write; null for a read. */
+  readonly written: string | null;
+}
+
+/**
+ * Applications that write and read at every address. They have no session, so unlike a clerk they
+ * accept any life of the cluster. Each answer shows which life gave it.
+ */
+export class Probes {
+  readonly answered: Probed[] = [];
+  /** Machines for which this is false get only reads. */
+  mayWrite: (host: string) => boolean = () => true;
+  readonly #stage: Stage;
+  readonly #stream: Stream;
+  readonly #process: Process;
+  readonly #listensSinceMs = new WeakMap<Process, number>();
+  #writes = 0;
+
+  constructor(stage: Stage) {
+    this.#stage = stage;
+    this.#stream = stage.world.stream('probes');
+    this.#process = stage.world.process('probes', { offsetMs: 0, rate: 1 });
+  }
+
+  /** Marks the life that answers at this machine as the first one. */
+  mark(host: string, done: () => void): void {
+    const operation = { type: 'put', key: MARK, value: MARK, prevKv: false } as const;
+    const command = encodeCommand({ type: 'operation', session: null, operation });
+    callOnce(
+      this.#stage.clients,
+      { client: this.#process, place: 'probes', host },
+      (service, reply) => service.execute(command, reply),
+      (how) => {
+        if (how.type === 'answered' && decodeAnswer(how.answer).type === 'put') done();
+        else this.mark(host, done);
+      },
+    );
+  }
+
+  start(host: string): void {
+    this.#process.clock.setTimer(this.#stream.exponential(THINK_MS), () => {
+      this.#call(host);
+      this.start(host);
+    });
+  }
+
+  stop(): void {
+    this.#process.kill();
+  }
+
+  #call(host: string): void {
+    const { clients, fleet, world } = this.#stage;
+    const door = fleet.doorAt(host);
+    if (door === null) return;
+    const sentMs = world.nowMs;
+    const sinceMs = this.#listensSinceMs.get(door.process) ?? sentMs;
+    this.#listensSinceMs.set(door.process, sinceMs);
+    const written = this.#stream.chance(0.5) && this.mayWrite(host) ? `<${++this.#writes}>` : null;
+    callOnce(
+      clients,
+      { client: this.#process, place: 'probes', host },
+      (service, reply) => {
+        if (written === null) service.read({ serializable: false, query: READ }, reply);
+        else service.execute(writeOf(written), reply);
+      },
+      (how) => {
+        const answer = how.type === 'answered' ? decodeAnswer(how.answer) : null;
+        if (answer?.type !== 'txn' && answer?.type !== 'range') return;
+        const isOfFirstLife = answer.type === 'txn' ? answer.succeeded : answer.kvs.length > 0;
+        this.answered.push({
+          host,
+          revision: answer.revision,
+          sentMs,
+          listenedMs: sentMs - sinceMs,
+          isOfFirstLife,
+          written,
+        });
+      },
+    );
+  }
+}
+
+const READ = {
+  ...({ type: 'range', range: singleKey(MARK), limit: null, revision: null } as const),
+  keysOnly: false,
+  countOnly: false,
+};
+
+/** A put in either branch of a transaction that looks for the mark. */
+function writeOf(text: string): Uint8Array {
+  const put = { type: 'put', key: utf8Bytes(text), value: utf8Bytes(text), prevKv: false } as const;
+  const operand = { target: 'version', value: 0 } as const;
+  const compares = [{ range: singleKey(MARK), relation: 'greater', operand } as const];
+  const operation = { type: 'txn', compares, success: [put], failure: [put] } as const;
+  return encodeCommand({ type: 'operation', session: null, operation });
+}

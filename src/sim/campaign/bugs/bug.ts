@@ -1,0 +1,21 @@
+import type { Planted } from '../../world/planted.ts';
+import type { PlanChanges } from '../plan.ts';
+import type { Patch } from './patch.ts';
+
+/** A mistake that some real system has made. */
+export interface Bug {
+  /** The mistake as a sentence, without a full stop. */
+  readonly name: string;
+  /** Plants the bug from outside the production code. */
+  readonly planted?: Planted;
+  /** Plants the bug by editing the compiled code. */
+  readonly patches?: readonly Patch[];
+  /** Run settings that the bug needs in order to show. Default: three members. */
+  readonly run?: PlanChanges;
+}
+
+/** True at every `n`th call. */
+export function everyNth(n: number): () => boolean {
+  let calls = 0;
+  return () => ++calls % n === 0;
+}

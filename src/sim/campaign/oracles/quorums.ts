@@ -1,0 +1,29 @@
+import type { MemberId } from '../../../raft/index.ts';
+import { type Configuration, isQuorum } from '../../world/observers/configuration.ts';
+import type { Stage } from '../stage.ts';
+
+/** True if these members are a quorum now and after pending automatic membership changes. */
+export function isLastingQuorum(
+  { oracle, fleet }: Pick<Stage, 'oracle' | 'fleet'>,
+  isOne: (id: MemberId) => boolean,
+): boolean {
+  const { replacements } = fleet;
+  const isThere = (id: MemberId): boolean => fleet.members.some((member) => member.id === id);
+  const ahead = oracle.configurations.flatMap((now) => {
+    const learners = now.learners.filter(isThere);
+    const steps = learners.map((learner) => withVotes(now, [learner], replacements));
+    return [now, ...steps, withVotes(now, learners, replacements)];
+  });
+  return ahead.every((configuration) => isQuorum(configuration, isOne));
+}
+
+/** The configuration after promoting these learners and removing the members they replace. */
+function withVotes(
+  before: Configuration,
+  learners: readonly MemberId[],
+  replacements: ReadonlyMap<MemberId, MemberId>,
+): Configuration {
+  const gone = learners.map((learner) => replacements.get(learner));
+  const voters = [...before.voters, ...learners].filter((id) => !gone.includes(id));
+  return { voters, outgoing: [], learners: [] };
+}

@@ -1,0 +1,37 @@
+import { ByteReader, hex } from '../../../lib/index.ts';
+
+/** The first byte of a command that only leaders propose. */
+const CLUSTER_COMMAND = 0;
+/** The first byte of a membership command, which changes nothing that clients see. */
+const MEMBER_COMMAND = 2;
+const IS_PROVISIONAL = 2;
+const LIFE_BYTES = 16;
+/** A leader raises the cluster to this level before its first command. */
+const LEVEL_MIN = 7;
+
+/** Feature level and life of the cluster, by the rules of docs/internals/STATE.md. */
+export class ReplayCluster {
+  #level = 1;
+  #life: string | null = null;
+  #isProvisional = false;
+
+  /** False in a new cluster's first entries, which must hold no client's command. */
+  get isRaised(): boolean {
+    return this.#level >= LEVEL_MIN;
+  }
+
+  /** Executes a cluster command and returns the number of skipped session ids. Null for others. */
+  execute(bytes: Uint8Array): number | null {
+    if (bytes[0] === MEMBER_COMMAND) return 0;
+    if (bytes[0] !== CLUSTER_COMMAND) return null;
+    const reader = new ByteReader(bytes.subarray(1));
+    this.#level = Math.max(this.#level, reader.varint());
+    const isProvisional = reader.u8() === IS_PROVISIONAL;
+    if (reader.remaining === 0) return 0;
+    const life = hex(reader.raw(LIFE_BYTES));
+    if (this.#life !== null && !this.#isProvisional) return 0;
+    this.#life = life;
+    this.#isProvisional = isProvisional;
+    return 1 + Number.parseInt(life.slice(0, 8), 16);
+  }
+}

@@ -1,0 +1,72 @@
+import { decodeAnswer, prefixRange } from '../../../api/index.ts';
+import { utf8Bytes } from '../../../lib/index.ts';
+import { LifeOracle } from '../../world/observers/life-oracle.ts';
+import type { SimMember } from '../../world/sim-member.ts';
+import { Violation } from '../../world/violation.ts';
+import type { Probes } from '../actors/probes.ts';
+import type { Stage } from '../stage.ts';
+
+const READ_WITHIN_MS = 10_000;
+
+/** For runs in which one life has several histories. `RevertJudge` judges their end. */
+export class ForkOracle extends LifeOracle {
+  override readonly observes = false;
+  override readonly allowsForks = true;
+
+  override observe(): void {}
+}
+
+/**
+ * Excuses the loss of a write only if no member could have known of it. The cluster must keep each
+ * write that was acknowledged since all disks were reverted. An earlier write that a reverted disk
+ * knew to be committed must stay on that member, whether it serves or stops.
+ */
+export class RevertJudge {
+  readonly #probes: Probes;
+  readonly #copies = new Map<SimMember, ReadonlySet<string>>();
+  #excused = 0;
+
+  constructor(probes: Probes) {
+    this.#probes = probes;
+  }
+
+  excuseEarlierWrites(): void {
+    this.#excused = this.#probes.answered.length;
+  }
+
+  noteCopy(member: SimMember, keys: ReadonlySet<string>): void {
+    this.#copies.set(member, keys);
+  }
+
+  /** @throws Violation */
+  checkServing(member: SimMember, keys: ReadonlySet<string>): void {
+    for (const { written } of this.#probes.answered.slice(this.#excused)) {
+      if (written === null || keys.has(written)) continue;
+      throw new Violation('a revert loses no known write', `${member.name} lacks ${written}`);
+    }
+    this.checkCopy(member, keys);
+  }
+
+  /** @throws Violation */
+  checkCopy(member: SimMember, keys: ReadonlySet<string>): void {
+    for (const key of this.#copies.get(member) ?? []) {
+      if (keys.has(key)) continue;
+      throw new Violation('repair keeps the only copy of a write', `${member.name} lost ${key}`);
+    }
+  }
+}
+
+/** The probes' keys in a running member's own state. */
+export async function keysAt({ world }: Stage, at: SimMember): Promise<ReadonlySet<string>> {
+  const range = prefixRange(utf8Bytes('<'));
+  const all = { limit: null, revision: null, keysOnly: true, countOnly: false };
+  const answers: ReturnType<typeof decodeAnswer>[] = [];
+  at.member?.service.read(
+    { serializable: true, query: { type: 'range', range, ...all } },
+    (bytes) => answers.push(decodeAnswer(bytes)),
+  );
+  await world.run(READ_WITHIN_MS, () => answers.length > 0);
+  const [answer] = answers;
+  if (answer?.type !== 'range') throw new Violation('the final state is readable', at.name);
+  return new Set(answer.kvs.map(({ key }) => Buffer.from(key).toString()));
+}

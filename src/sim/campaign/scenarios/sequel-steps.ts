@@ -1,0 +1,65 @@
+import type { MemberRecord, MemberReply } from '../../../api/index.ts';
+import { peerUrlOf } from '../../world/members-note.ts';
+import type { SimMember } from '../../world/sim-member.ts';
+import { changeOnce } from '../../world/single-calls.ts';
+import { Violation } from '../../world/violation.ts';
+import type { Probes } from '../actors/probes.ts';
+import type { Stage } from '../stage.ts';
+
+/* Steps that the scenarios after a run share. */
+
+/** Timeout of each step in a healthy cluster. */
+export const STEP_WITHIN_MS = 60_000;
+
+/** Runs the world until the step is done. @throws Violation of `promise` */
+export async function awaitStep(
+  { world, members }: Stage,
+  promise: string,
+  isDone: () => boolean,
+): Promise<void> {
+  if (await world.run(STEP_WITHIN_MS, isDone)) return;
+  const states = members.map(({ label, state }) => `${label} is ${state}`);
+  throw new Violation(promise, `not in ${STEP_WITHIN_MS} ms: ${states.join(', ')}`);
+}
+
+/** Runs the world until a write that begins from now on is acknowledged. */
+export function awaitWrite({ stage, probes }: { stage: Stage; probes: Probes }): Promise<void> {
+  const fromMs = stage.world.nowMs;
+  return awaitStep(stage, 'a majority takes writes', () =>
+    probes.answered.some(({ sentMs, written }) => written !== null && sentMs > fromMs),
+  );
+}
+
+/** Adds a machine to the life of `at`, and starts it. */
+export async function addMember(stage: Stage, at: SimMember, name: string): Promise<SimMember> {
+  const { clients, fleet, world } = stage;
+  const client = world.process('operator', { offsetMs: 0, rate: 1 });
+  const peerUrls = [peerUrlOf(name)];
+  const request = { type: 'add', name, peerUrls, isLearner: false, replaces: null } as const;
+  const again = (reply: MemberReply | null): void => {
+    if (reply?.type === 'changed') return;
+    changeOnce(clients, { client, place: 'operator', host: at.name }, request, again);
+  };
+  again(null);
+  await awaitStep(stage, 'a cluster grows', () => recordAt(at, name) !== undefined);
+  client.kill();
+  const [id, known] = [recordAt(at, name)?.memberId, at.member?.members];
+  if (id === undefined || known === undefined) throw new Error(`${name} was not added`);
+  return fleet.join({ id, name, known });
+}
+
+export function recordAt({ member }: SimMember, name: string): MemberRecord | undefined {
+  return member?.members.members.find((one) => one.name === name);
+}
+
+export function kill(members: readonly SimMember[]): void {
+  for (const member of members) member.crash({ type: 'kill' });
+}
+
+export function lifeOf({ member }: SimMember): string | null {
+  return member?.lineage.life?.id ?? null;
+}
+
+export function hasLife(member: SimMember): boolean {
+  return lifeOf(member) !== null;
+}

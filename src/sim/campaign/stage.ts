@@ -1,0 +1,144 @@
+import { decodeMemberCommand, type MemberRole } from '../../api/index.ts';
+import type { Entry, MemberId } from '../../raft/index.ts';
+import { BALANCER } from '../world/balancer.ts';
+import { buildCluster, type Cluster, type ClusterOptions } from '../world/cluster.ts';
+import type { SnapshotPhase } from '../world/observers/snapshot-watch.ts';
+import type { SimMember } from '../world/sim-member.ts';
+import { type AccessCast, accessCast } from './access/cast.ts';
+import { ClerkActor } from './actors/clerk-actor.ts';
+import { EtcdActor } from './actors/etcd-actor.ts';
+import { HolderActor, type HolderParts } from './actors/holder-actor.ts';
+import { WatchActor, type WatchParts, type WatchPlace } from './actors/watch-actor.ts';
+import { History } from './oracles/history.ts';
+import { LeaseJudge } from './oracles/lease-judge.ts';
+import { Replay } from './oracles/replay.ts';
+import { Twins } from './oracles/twins.ts';
+import { fitsLongKeys, type Plan } from './plan.ts';
+
+/** A cluster with the campaign's callers and judges. */
+export interface Stage extends Cluster {
+  readonly plan: Plan;
+  readonly history: History;
+  readonly clerks: readonly ClerkActor[];
+  readonly etcdClients: readonly EtcdActor[];
+  readonly watchers: readonly WatchActor[];
+  readonly holders: readonly HolderActor[];
+  /** Null: nobody has to log in. */
+  readonly access: AccessCast | null;
+  /** The replay of the committed log. */
+  readonly replay: Replay;
+}
+
+/** Builds the stage for a plan, without running anything. */
+export function setStage(plan: Plan, options: ClusterOptions): Stage {
+  const { planted, recording } = options;
+  const cluster = buildCluster(plan, {
+    ...options,
+    doorFor: (place, door) => access?.callers.doorFrom(place, door) ?? door,
+    ...(plan.access && { renew: (place: string) => access?.callers.renew(place) === true }),
+  });
+  const { world, oracle, counters, peers, clients, fleet, hosts, names, observer } = cluster;
+  const shared = { world, oracle, counters, planted, recording, skewMax: plan.skewMax };
+  countChanges({ oracle, counters, peers, members: fleet.members });
+  const history = new History(world, recording);
+  const replay = new Replay(counters);
+  const access: AccessCast | null = accessCast(plan, {
+    world,
+    network: clients,
+    replay,
+    counters,
+    hosts,
+  });
+  execute(replay, { plan, world, oracle, counters, access });
+  const endpoints = plan.isBalanced === true ? BALANCER : observer.endpoints;
+  const ofClerks = { ...shared, network: clients, history, replay, endpoints };
+  const traits = { usersChange: plan.access !== null, fitsLongKeys: fitsLongKeys(plan) };
+  const clerks = plan.clerks.map((clerk) => new ClerkActor(clerk, { ...ofClerks, ...traits }));
+  const etcdClients = plan.etcdClients.map(
+    (client) => new EtcdActor(client, { ...shared, network: clients, history, replay, hosts }),
+  );
+  const watchers = watchersOf(plan, { ...shared, network: clients, replay, endpoints });
+  const holders = holdersOf(plan, { ...shared, network: clients, replay, endpoints });
+  cluster.snapshotWatchers.add((id, phase) =>
+    tellOfInstall(watchers, { host: names.get(id) ?? '', phase }),
+  );
+  return { ...cluster, plan, history, replay, clerks, etcdClients, watchers, holders, access };
+}
+
+/** Executes committed entries in three more ways. All must match the members' state. */
+function execute(
+  replay: Replay,
+  stage: Pick<Stage, 'plan' | 'world' | 'oracle' | 'counters' | 'access'>,
+): void {
+  const { plan, world, oracle, counters, access } = stage;
+  const { first } = oracle;
+  const stream = world.stream('twins');
+  const onAnswers = access?.judge.entry.bind(access.judge) ?? null;
+  const twins = new Twins({ stream, counters, replay, first, onAnswers, limits: plan.kvLimits });
+  oracle.commitWatchers.add((entry) => {
+    replay.apply(entry);
+    twins.apply(entry);
+    oracle.expectState(entry.index, twins.stateHash);
+  });
+}
+
+function holdersOf(
+  { holders }: Plan,
+  parts: Omit<HolderParts, 'judge'> & Pick<Stage, 'oracle' | 'counters'>,
+): HolderActor[] {
+  const judge = new LeaseJudge(parts);
+  return holders.map((holder) => new HolderActor(holder, { ...parts, judge }));
+}
+
+function watchersOf({ watchers }: Plan, parts: Omit<WatchParts, 'places'>): WatchActor[] {
+  const places: WatchPlace[] = [];
+  return watchers.map((watcher) => new WatchActor(watcher, { ...parts, places }));
+}
+
+function tellOfInstall(
+  watchers: readonly WatchActor[],
+  { host, phase }: { host: string; phase: SnapshotPhase },
+): void {
+  if (phase !== 'installing') return;
+  for (const watcher of watchers) watcher.memberInstalls(host);
+}
+
+/** Counts committed membership changes and the conditions under which they commit. */
+function countChanges({
+  oracle,
+  counters,
+  peers,
+  members,
+}: Pick<Stage, 'oracle' | 'counters' | 'peers' | 'members'>): void {
+  const roles = new Map<MemberId, MemberRole>();
+  const circumstances: readonly [string, (member: SimMember) => boolean][] = [
+    ['one was down', ({ state }) => state === 'down'],
+    ['one was cut off', ({ id }) => peers.isCutOff(id)],
+    ['one had lost its disk', ({ isHealthy }) => !isHealthy],
+    ['one received a snapshot', ({ isReceiving }) => isReceiving],
+  ];
+  oracle.commitWatchers.add((entry) => {
+    const change = changeIn(entry, roles);
+    if (change === null) return;
+    counters.add(`sometimes: ${change}`);
+    for (const [words, holds] of circumstances) {
+      if (members.some(holds)) counters.add(`sometimes: members changed while ${words}`);
+    }
+  });
+}
+
+/** Describes an entry's membership change, or null if there is none worth counting. */
+function changeIn(entry: Entry, roles: Map<MemberId, MemberRole>): string | null {
+  if (entry.kind !== 'confChange' || entry.change.type === 'leaveJoint') return null;
+  const { change } = entry;
+  const command = change.context.length === 0 ? null : decodeMemberCommand(change.context);
+  const member = command?.type === 'put' ? command.member : null;
+  const before = member === null ? undefined : roles.get(member.memberId);
+  if (member !== null) roles.set(member.memberId, member.role);
+  if (change.type === 'enterJoint') return 'member replaced';
+  if (change.change.action === 'remove') return 'member removed';
+  if (change.change.action === 'addLearner') {
+    return member?.role === 'learner' ? 'learner added' : 'member added';
+  }
+  return before === 'learner' ? 'learner promoted' : 'new member got its vote';
+}

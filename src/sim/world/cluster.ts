@@ -1,0 +1,124 @@
+import type { MemberId } from '../../raft/index.ts';
+import { type ClientDoor, ClientNetwork, wrapDoor } from './client-network.ts';
+import { Counters } from './counters.ts';
+import { Fleet } from './fleet.ts';
+import { Matrix } from './matrix.ts';
+import type { MemberParts } from './member-parts.ts';
+import { Oracle } from './observers/oracle.ts';
+import type { SnapshotPhase } from './observers/snapshot-watch.ts';
+import { PeerNetwork } from './peer-network.ts';
+import { PeerPorts } from './peer-ports.ts';
+import type { ClusterPlan } from './plan.ts';
+import type { SimMember } from './sim-member.ts';
+import { type TraceSink, World } from './world.ts';
+
+/** Members on their machines and networks, without any caller. */
+export interface Cluster
+  extends Pick<MemberParts, 'world' | 'counters' | 'oracle' | 'clients' | 'hosts' | 'names'> {
+  readonly plan: ClusterPlan;
+  readonly matrix: Matrix;
+  readonly peers: PeerNetwork;
+  readonly fleet: Fleet;
+  /** The fleet's current members. */
+  readonly members: readonly SimMember[];
+  /** Called with the phase of a member's incoming snapshot. */
+  readonly snapshotWatchers: Set<(id: MemberId, phase: SnapshotPhase) => void>;
+  /** Access for an observing clerk that no fault targets. */
+  readonly observer: { readonly network: ClientNetwork; readonly endpoints: readonly string[] };
+}
+
+export interface ClusterOptions extends Pick<MemberParts, 'planted' | 'recording'> {
+  readonly trace: TraceSink | null;
+  /** Default: the one that knows all of Raft's promises. Any other allows a second life. */
+  readonly oracleOf?: (names: ReadonlyMap<MemberId, string>, counters: Counters) => Oracle;
+  /** A member's door as the caller at `place` meets it. Default: unchanged. */
+  readonly doorFor?: (place: string, door: ClientDoor) => ClientDoor;
+  /** Logs the caller at `place` in again. Absent if nobody has to log in. */
+  readonly renew?: (place: string) => boolean;
+}
+
+/** Builds the cluster of a plan, without running anything. */
+export function buildCluster(plan: ClusterPlan, options: ClusterOptions): Cluster {
+  const { trace, planted, recording, renew, doorFor = (_, door) => door } = options;
+  const world = new World(plan.seed, trace);
+  const counters = new Counters();
+  const matrix = new Matrix();
+  const hosts = Array.from({ length: plan.members }, (_, i) => `m${i + 1}`);
+  const names = new Map(hosts.slice(0, plan.founders).map((name, i) => [BigInt(i + 1), name]));
+  const oracle = options.oracleOf?.(names, counters) ?? new Oracle(names, counters);
+  const peers = new PeerNetwork({ world, members: names, quality: plan.peers, counters });
+  listen(peers, { world, oracle, counters, matrix });
+  const clients: ClientNetwork = new ClientNetwork({
+    world,
+    counters,
+    quality: plan.clients,
+    limits: plan.streamLimits,
+    onCall: (call) => matrix.add(call),
+    hosts: () => hosts,
+    doors: (host, place) => {
+      const door = fleet.doorAt(host);
+      return door && wrapDoor(doorFor(place, door), door.raised);
+    },
+    ...(renew && { renew }),
+  });
+  const shared = { world, counters, oracle, clients, hosts, names };
+  const snapshotWatchers: Cluster['snapshotWatchers'] = new Set();
+  const fleet: Fleet = new Fleet(names, {
+    ...shared,
+    planted,
+    recording,
+    network: peers,
+    ports: new PeerPorts(world, peers),
+    config: configOf(plan, [...names.keys()]),
+    mayFoundAgain: options.oracleOf !== undefined,
+    skewMax: plan.skewMax,
+    disk: plan.disk,
+    segmentBytes: plan.segmentBytes,
+    keepsCommandsWhole: plan.keepsCommandsWhole,
+    kvLimits: plan.kvLimits,
+    preferences: plan.preferences,
+    onSnapshot: (id, phase) => {
+      for (const watch of snapshotWatchers) watch(id, phase);
+    },
+    onDied: (process) => clients.memberDied(process),
+  });
+  const observer = { network: clients, endpoints: hosts.map((name) => `${name}:1`) };
+  const { members } = fleet;
+  return { ...shared, plan, matrix, peers, fleet, members, snapshotWatchers, observer };
+}
+
+/** Reports peer messages to the observers. */
+function listen(
+  peers: PeerNetwork,
+  { world, oracle, counters, matrix }: Pick<Cluster, 'world' | 'oracle' | 'counters' | 'matrix'>,
+): void {
+  oracle.leaderWatchers.add((id, term) => oracle.checkVotes(id, term));
+  peers.onSend = (from, message) => {
+    matrix.add(message.type);
+    world.guard(() => oracle.sending(from, message));
+  };
+  peers.onSendBulk = (message) => {
+    matrix.add(message.type);
+    if (message.type === 'forward') counters.add('sometimes: command forwarded');
+  };
+}
+
+/** The configuration shared by all members. */
+function configOf(plan: ClusterPlan, voters: readonly MemberId[]): MemberParts['config'] {
+  return {
+    clusterId: 0x51n,
+    mayCreateLog: true,
+    founding: { rule: plan.founding, founders: [] },
+    confState: {
+      voters,
+      outgoingVoters: [],
+      learners: [],
+      learnersNext: [],
+      autoLeave: false,
+    },
+    timing: plan.timing,
+    compaction: plan.compaction,
+    quotaBytes: plan.quotaBytes ?? 0,
+    ...plan.space,
+  };
+}

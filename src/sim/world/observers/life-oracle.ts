@@ -1,0 +1,32 @@
+import type { MemberStatus } from '../../../api/index.ts';
+import type { MemberId } from '../../../raft/index.ts';
+import { Violation } from '../violation.ts';
+import { Oracle } from './oracle.ts';
+
+/**
+ * The oracle for runs that swap disks, where a log may differ after every start. It checks only
+ * that equal indexes have equal states within one life of a cluster.
+ */
+export class LifeOracle extends Oracle {
+  readonly #states = new Map<string, string>();
+
+  override started(): void {}
+  override durable(): void {}
+  override named(): void {}
+  override lost(): void {}
+  override inUse(): void {}
+  override sending(): void {}
+  override died(): void {}
+
+  override observe(_id: MemberId, status: MemberStatus): void {
+    const { life = null, appliedIndex, stateHash, name } = status;
+    // Two clusters that have no life yet can't be told apart.
+    if (life === null) return;
+    const place = `${life} ${appliedIndex}`;
+    const before = this.#states.get(place);
+    this.#states.set(place, stateHash);
+    if (before === undefined || before === stateHash) return;
+    const what = `${name} has ${stateHash} at ${appliedIndex}, others ${before}`;
+    throw new Violation('equal index, equal state in one life', what);
+  }
+}

@@ -1,0 +1,71 @@
+import type { KvService, Query, Reply } from '../../../api/index.ts';
+import type { Process } from '../process.ts';
+
+/**
+ * The number of checks that a request may stay pending for. Checks are one request timeout apart,
+ * but the process may be paused for part of that.
+ */
+const LOOKS_MAX = 4;
+
+/**
+ * Wraps a service to check that every request is answered soon after the request timeout, as long
+ * as the process lives.
+ * @param onSilence called if a request was not answered in time
+ * @param isMoving called at each check; true if commands wait, and the log has advanced since the
+ * last
+ * @param onCommand called with every command; returns a callback for the answer
+ */
+export function watched(
+  service: KvService,
+  {
+    process,
+    timeoutMs,
+    onSilence,
+    onCommand,
+    isMoving = () => false,
+  }: {
+    readonly process: Process;
+    readonly timeoutMs: number;
+    readonly onSilence: () => void;
+    readonly onCommand: (command: Uint8Array) => (answer: Uint8Array) => void;
+    readonly isMoving?: () => boolean;
+  },
+): KvService {
+  /** Requests without an answer. */
+  const waiting = new Set<{ looks: number; readonly isCommand: boolean }>();
+  const look = (): void => {
+    const mayWaitOn = isMoving();
+    for (const request of waiting) {
+      if (!(request.isCommand && mayWaitOn) && ++request.looks > LOOKS_MAX) onSilence();
+    }
+    process.clock.setTimer(timeoutMs, look);
+  };
+  look();
+  const expected = (reply: Reply, query?: Query): Reply => {
+    // A query that waits for changes gets extra time.
+    const waitMs = query === undefined ? 0 : waitOf(query);
+    const request = { looks: -Math.ceil(waitMs / timeoutMs), isCommand: query === undefined };
+    waiting.add(request);
+    return (answer) => {
+      waiting.delete(request);
+      reply(answer);
+    };
+  };
+  return {
+    execute(bytes, reply) {
+      const onAnswer = onCommand(bytes);
+      const answered = expected((answer) => {
+        onAnswer(answer);
+        reply(answer);
+      });
+      service.execute(bytes, answered);
+    },
+    read: (query, reply) => service.read(query, expected(reply, query)),
+    status: () => service.status(),
+  };
+}
+
+/** How long the answer may be kept back, milliseconds. */
+function waitOf({ query }: Query): number {
+  return query.type === 'changes' ? query.waitMs : 0;
+}

@@ -1,0 +1,19 @@
+/** Replaces a method of a class until the returned function is called. */
+export function replacing<T extends object, K extends keyof T>(
+  prototype: T,
+  name: K,
+  make: (original: T[K]) => T[K],
+): () => void {
+  const original = prototype[name];
+  prototype[name] = make(original);
+  return () => {
+    prototype[name] = original;
+  };
+}
+
+/** Several replacements as one. */
+export function together(...restores: (() => void)[]): () => void {
+  return () => {
+    for (const restore of restores.reverse()) restore();
+  };
+}

@@ -1,0 +1,24 @@
+import type { Counters } from './counters.ts';
+import type { FaultRecord } from './faults/faults.ts';
+import type { Matrix } from './matrix.ts';
+import type { ClusterPlan } from './plan.ts';
+
+/** The result of a run. */
+export interface RunResult {
+  readonly seed: number;
+  readonly plan: ClusterPlan;
+  /** Virtual time that passed, milliseconds. */
+  readonly virtualMs: number;
+  readonly events: number;
+  /** Calls of clerks, and how they ended. */
+  readonly calls: number;
+  readonly acknowledged: number;
+  readonly counters: Counters;
+  readonly matrix: Matrix;
+  /** The injected faults, in order. */
+  readonly faults: readonly FaultRecord[];
+  /** Equal for equal runs. */
+  readonly traceHash: string;
+  /** The failure, or null. */
+  readonly failure: Error | null;
+}

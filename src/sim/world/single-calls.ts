@@ -1,0 +1,81 @@
+import {
+  decodeMemberReply,
+  encodeMemberRequest,
+  type KvService,
+  type MemberReply,
+  type MemberRequest,
+  type Reply,
+} from '../../api/index.ts';
+import type { ClientNetwork } from './client-network.ts';
+import type { Process } from './process.ts';
+
+/** The outcome of a call without retries. */
+export type SingleEnd =
+  | { readonly type: 'answered'; readonly answer: Uint8Array }
+  /** It never arrived: nobody listens. */
+  | { readonly type: 'refused' }
+  /** The connection broke, before the member had it or after. */
+  | { readonly type: 'broken' };
+
+interface Route {
+  readonly client: Process;
+  readonly place: string;
+  readonly host: string;
+}
+
+/** Requests that arrive between two socket reads are handled in one turn. */
+const READ_EVERY_US = 1_000;
+
+/**
+ * Makes one call to a member of any role, without a session or stream, as etcd clients do. The call
+ * never ends if the request or answer is silently lost.
+ */
+export function callOnce(
+  network: ClientNetwork,
+  from: Route,
+  call: (service: KvService, reply: Reply) => void,
+  done: (end: SingleEnd) => void,
+): void {
+  const { world, stream } = network;
+  const end = (how: SingleEnd): void =>
+    network.deliver(from.client, network.latencyUs(), () => done(how));
+  const lost = (probability: number): boolean => {
+    if (!stream.chance(probability)) return false;
+    network.counters.add('etcd client: connection broken');
+    end({ type: 'broken' });
+    return true;
+  };
+  const arrivesUs = Math.ceil((world.nowUs + network.latencyUs()) / READ_EVERY_US) * READ_EVERY_US;
+  world.schedule(null, { kind: 'io', delayUs: arrivesUs - world.nowUs, label: '' }, () => {
+    const door = network.door(from.place, from.host);
+    if (door === 'silent' || lost(network.quality.breakOnRequest)) return;
+    if (door === 'refused') return end({ type: 'refused' });
+    network.deliver(door.process, 0, () => {
+      const reply: Reply = (answer) => {
+        const { mute, breakOnReply } = network.quality;
+        if (!door.process.alive || stream.chance(mute) || lost(breakOnReply)) return;
+        end({ type: 'answered', answer: answer.slice() });
+      };
+      try {
+        call(door.etcd, reply);
+      } catch (error) {
+        door.onDefect(error);
+      }
+    });
+  });
+}
+
+/** Requests a membership change once. A null reply means an unknown outcome. */
+export function changeOnce(
+  network: ClientNetwork,
+  from: Route,
+  request: MemberRequest,
+  done: (reply: MemberReply | null) => void,
+): void {
+  callOnce(
+    network,
+    from,
+    (service, reply) => service.execute(encodeMemberRequest(request), reply),
+    (how) => done(how.type === 'answered' ? decodeMemberReply(how.answer) : null),
+  );
+}
