@@ -6,6 +6,7 @@ import { EXIT } from '../src/cli/exit.ts';
 import { run } from '../src/cli/program.ts';
 import { TestHost } from '../src/cli/testing/host.ts';
 import { Clerk, type ClerkOptions, fetchMembers, moveLeader } from '../src/client/index.ts';
+import { isTlsFailure } from '../src/client/internal.ts';
 import { silentLog } from '../src/io/index.ts';
 import { Authority } from '../src/io/testing/authority.ts';
 import { slow } from '../src/io/testing/tiers.ts';
@@ -50,6 +51,17 @@ async function member(options: ServerOptions = {}) {
   await server.ready;
   return server;
 }
+
+test('a failure of TLS is known by its cause, also behind an endpoint that is down', async () => {
+  const [open = '', secure = ''] = (await member()).clientUrls;
+  const failsByTls = (...endpoints: string[]) =>
+    fetchMembers({ endpoints }).then(() => 'answered', isTlsFailure);
+  expect(await failsByTls(secure)).toBe(true);
+  expect(await failsByTls(plain, secure)).toBe(true);
+  expect(await failsByTls(open.replace('http', 'https'))).toBe(true);
+  expect(await failsByTls(plain)).toBe(false);
+  onPlainCall.mockClear();
+});
 
 test('a clerk refuses tls beside http://, also in a list and in a later call', async () => {
   const refusal = { code: 'INVALID_ARGUMENT', message: expect.stringContaining('not encrypted') };

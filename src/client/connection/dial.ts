@@ -12,7 +12,13 @@ const HTTP1_PROXY = `an HTTP/1 proxy (it needs TCP or gRPC mode; ${TRY_FETCH})`;
 export interface Dialled {
   readonly socket: Socket;
   /** Explains why HTTP/2 could not start; null if there is nothing to add. */
-  problem(error: Error | null): string | null;
+  problem(error: Error | null): DialProblem | null;
+}
+
+export interface DialProblem {
+  /** `tls`: a certificate was refused, or only one side speaks TLS. */
+  readonly code: 'tls' | 'notGrpc';
+  readonly text: string;
 }
 
 /** Opens a plain or TLS socket. Failures arrive as its `error` event. */
@@ -44,8 +50,9 @@ export function dialer(tls: ClerkTls | undefined): Dial {
     return {
       socket,
       problem(error) {
-        const said = problem(error);
-        return said && loaded?.problem ? `${said}; ${loaded.problem}` : said;
+        const found = problem(error);
+        if (found === null || !loaded?.problem) return found;
+        return { ...found, text: `${found.text}; ${loaded.problem}` };
       },
     };
   };
@@ -55,6 +62,12 @@ const NO_HTTP2 =
   `does not speak HTTP/2 without TLS: is it an https:// endpoint? Or ${HTTP1_PROXY}? ` +
   "Or is your address public, and not in the member's --trusted-networks?";
 
+const HUNG_UP = 'hung up unanswered: is this a peer port, or did the member stop?';
+const NOT_OFFERED = `does not offer HTTP/2: it seems to be ${HTTP1_PROXY}`;
+const NOT_ACCEPTED =
+  'hung up after the TLS handshake: it may not accept the certificate shown (see its log)';
+const IS_PLAIN = 'does not speak TLS: is it an http:// endpoint?';
+
 function plain(socket: Socket): Dialled {
   let hasEnded = false;
   socket.once('end', () => {
@@ -63,9 +76,9 @@ function plain(socket: Socket): Dialled {
   return {
     socket,
     problem(error: (Error & Facts) | null) {
-      if (error?.code === 'ERR_HTTP2_ERROR') return NO_HTTP2;
+      if (error?.code === 'ERR_HTTP2_ERROR') return { code: 'tls', text: NO_HTTP2 };
       const hasHungUp = error?.code === 'ECONNRESET' || (error === null && hasEnded);
-      return hasHungUp ? 'hung up unanswered: is this a peer port, or did the member stop?' : null;
+      return hasHungUp ? { code: 'notGrpc', text: HUNG_UP } : null;
     },
   };
 }
@@ -87,18 +100,18 @@ function secured(socket: TLSSocket): Dialled {
       const { code, reason, message } = failure ?? {};
       const isHttp1 =
         code === NO_PROTOCOL || (isSecure && (!agreedOnHttp2 || error?.code === 'ERR_HTTP2_ERROR'));
-      if (isHttp1) return `does not offer HTTP/2: it seems to be ${HTTP1_PROXY}`;
+      if (isHttp1) return { code: 'notGrpc', text: NOT_OFFERED };
       if (isSecure) {
         // The client certificate is sent in the handshake's last flight.
-        return failure === null || code === 'ECONNRESET'
-          ? 'hung up after the TLS handshake: it may not accept the certificate shown (see its log)'
-          : null;
+        const isRefused = failure === null || code === 'ECONNRESET';
+        return isRefused ? { code: 'tls', text: NOT_ACCEPTED } : null;
       }
-      if (NO_TLS.has(reason ?? '')) return 'does not speak TLS: is it an http:// endpoint?';
+      if (NO_TLS.has(reason ?? '')) return { code: 'tls', text: IS_PLAIN };
       const isSystem = failure === null || SYSTEM_CODE.test(String(code));
       if (isSystem) return null;
       // Use OpenSSL's reason, because its message is full of addresses. Node's message is readable.
-      return `TLS: ${String(code).startsWith('ERR_SSL_') ? (reason ?? message) : message}`;
+      const why = String(code).startsWith('ERR_SSL_') ? (reason ?? message) : message;
+      return { code: 'tls', text: `TLS: ${why}` };
     },
   };
 }

@@ -17,6 +17,7 @@ import { authorityOf, type Endpoint } from './endpoint.ts';
 import { FrameError, FrameReader, frameOf } from './grpc-frames.ts';
 import { type GrpcStatus, OK, statusOf } from './grpc-status.ts';
 import { SilenceDetector } from './silence.ts';
+import { noteTlsFailure } from './tls-failure.ts';
 import { Upload } from './upload.ts';
 
 /** Twice what an upload has in flight. */
@@ -180,10 +181,14 @@ export class GrpcConnection {
   /** Describes a failure of this connection. */
   lossOf(said: string, error?: Error): Loss {
     // A stream that waited for its connection only says that it was cancelled.
-    const cause: Loss['cause'] = error?.cause instanceof Error ? error.cause : error;
+    let cause: Loss['cause'] = error?.cause instanceof Error ? error.cause : error;
     const problem = this.#isGreeted ? null : this.#dialled.problem(cause ?? null);
     // Node leaves the message empty when it tried several addresses of one name.
-    const why = problem ?? (cause?.message || cause?.code || null);
+    const why = problem?.text ?? (cause?.message || cause?.code || null);
+    if (problem?.code === 'tls') {
+      cause ??= new Error(problem.text);
+      noteTlsFailure(cause);
+    }
     return { type: 'loss', said, why, cause, isAnswering: false, isRefused: false };
   }
 

@@ -12,6 +12,7 @@ import { Exchange, type Wait } from './exchange.ts';
 import type { GrpcStatus } from './grpc-status.ts';
 import { type Login, loginOf } from './login.ts';
 import { decoded, type MemberIo } from './member-call.ts';
+import { isTlsFailure } from './tls-failure.ts';
 
 /*
  * Calls with one request and one answer, outside any session, to the first member that serves.
@@ -87,8 +88,9 @@ export async function askFirst<T>(options: UnaryOptions, question: Question<T>):
   if (more.length === 0) throw first;
   const said = failures.map(({ message }) => message).join('; ');
   // One member that may have taken the request makes its outcome unknown.
-  const cause = failures.find(({ outcome }) => outcome === 'unknown') ?? first;
-  throw new KvError(cause.code, said, { cause });
+  const inDoubt = failures.find(({ outcome }) => outcome === 'unknown');
+  const cause = inDoubt ?? failures.find(isTlsFailure) ?? first;
+  throw new KvError((inDoubt ?? first).code, said, { cause });
 }
 
 function mayAskAnother({ code }: KvError, { isRepeatable }: Question<unknown>): boolean {

@@ -8,7 +8,12 @@ import {
   Login,
   type MembersOptions,
 } from '../../client/index.ts';
-import { allowPlain, isPlainUrl, MembersChangingError } from '../../client/internal.ts';
+import {
+  allowPlain,
+  isPlainUrl,
+  isTlsFailure,
+  MembersChangingError,
+} from '../../client/internal.ts';
 import type { Log } from '../../io/index.ts';
 import {
   addSelf,
@@ -50,11 +55,6 @@ const ADVICE: Partial<Record<ErrorCode, string>> = {
 export const TLS_ADVICE =
   "--trusted-ca-file must verify the members' client ports. If those require a certificate, " +
   '--cert-file needs their authority and the usage clientAuth';
-
-/** A client's errors have no code of their own for TLS; `dial.ts` makes these words. */
-export function isTlsFailure({ message }: Error): boolean {
-  return /TLS: |after the TLS handshake/.test(message);
-}
 
 /** How a member asks for the members, and for a change. */
 interface JoinPorts {
