@@ -34,7 +34,7 @@ const src = (names) => names.split(' ').map((name) => `src/${name}/`);
 const tests = (folder, names) => names.split(' ').map((name) => `${folder}/${name}.test.ts`);
 
 /** The code that a member runs between a request and its disk. */
-const MEMBER = src('lib io api raft store kv wal transport replica member server');
+const MEMBER = src('lib io options tls api raft store kv wal transport replica member server');
 const SIMULATED = [...MEMBER, ...src('client checker sim')];
 /** Members that the command starts, and their clerks. */
 const PROCESSES = [...MEMBER, ...src('client grpc cli')];
@@ -48,7 +48,7 @@ export const CAMPAIGNS = [
     files: ['test/install/'],
     workers: 3,
     guards: [
-      ...src('io cli client work jobs recipes member server'),
+      ...src('io options tls cli client work jobs recipes member server'),
       'package.json',
       'packaging/client/',
       'proto/',
@@ -112,7 +112,7 @@ export const CAMPAIGNS = [
       ...tests('test/recipes/generated-jobs', 'replays-virtual.slow stored-races-virtual.slow'),
       ...tests('test/recipes', 'backlogs/backlogs-virtual.slow waits/waits-virtual.slow'),
     ],
-    guards: [...SIMULATED, ...src('work jobs recipes undo backup cli')],
+    guards: [...SIMULATED, ...src('work jobs recipes undo backup bucket cli')],
   },
   {
     name: 'sim',
@@ -144,7 +144,7 @@ export const CAMPAIGNS = [
     phase: 'foreground',
     files: ['test/backup/'],
     workers: 3,
-    guards: [...PROCESSES, ...src('backup')],
+    guards: [...PROCESSES, ...src('backup bucket')],
   },
   {
     name: 'accidents',
@@ -152,7 +152,7 @@ export const CAMPAIGNS = [
     phase: 'foreground',
     files: ['test/accidents/'],
     workers: 1,
-    guards: [...PROCESSES, ...src('advice backup doctor')],
+    guards: [...PROCESSES, ...src('advice backup bucket doctor')],
   },
   {
     name: 'faults',
@@ -180,7 +180,11 @@ export const CAMPAIGNS = [
       ...tests('test', 'platforms/bundled sim/replicas.slow'),
     ],
     workers: 3,
-    guards: [...PROCESSES, ...src('embed work jobs recipes backup etcd3 sim'), 'package.json'],
+    guards: [
+      ...PROCESSES,
+      ...src('embed work jobs recipes backup bucket etcd3 sim'),
+      'package.json',
+    ],
   },
   {
     // All slow and tools tests that no other campaign names. They often wait for elections.
@@ -192,7 +196,7 @@ export const CAMPAIGNS = [
     guards: [
       ...PROCESSES,
       ...src(
-        'advice backup bbolt checker dashboard doctor etcd etcd3 gateway work jobs recipes sim undo watch',
+        'advice backup bucket bbolt checker dashboard doctor etcd etcd3 gateway work jobs recipes sim undo watch',
       ),
       'examples/',
       'packaging/',
@@ -233,7 +237,7 @@ export const CAMPAIGNS = [
     files: ['test/access/', 'test/requests/'],
     variables: { SECONDS_OF_REQUESTS: '60' },
     guards: [
-      ...src('lib io api kv member server client grpc etcd gateway watch dashboard'),
+      ...src('lib io options tls api kv member server client grpc etcd gateway watch dashboard'),
       'proto/',
     ],
   },
@@ -263,7 +267,7 @@ export const CAMPAIGNS = [
     files: ['test/operator/', ...tests('test', 'members/move.slow etcd/etcdctl.tools')],
     workers: 1,
     variables: { PARALLEL: '3' },
-    guards: [...PROCESSES, ...src('advice doctor backup etcd watch bbolt'), '.ci/etcd'],
+    guards: [...PROCESSES, ...src('advice doctor backup bucket etcd watch bbolt'), '.ci/etcd'],
   },
   {
     // Sockets, TLS, native code and the timers of `quorate/sim` differ between versions of Node.
@@ -271,7 +275,7 @@ export const CAMPAIGNS = [
     part: 4,
     phase: 'last',
     commands: ['tests_on_node 24', 'tests_on_node 26'],
-    guards: src('io store transport grpc gateway client member server sim'),
+    guards: src('io options tls store transport grpc gateway client member server sim'),
   },
   {
     // All rows would take too long. A timeout counts as noticed, so this needs idle cores.
@@ -294,7 +298,7 @@ export const CAMPAIGNS = [
     phase: 'last',
     commands: ['windows', 'musl', 'arm64'].map((name) => `on_node 24 .ci/platforms ${name}`),
     guards: [
-      ...src('io store wal transport member server cli'),
+      ...src('io options tls store wal transport member server cli'),
       'package.json',
       'test/platforms/',
       '.ci/platforms',

@@ -5,8 +5,8 @@ import { runBackup } from '../src/backup/index.ts';
 import { run } from '../src/cli/program.ts';
 import { TestHost } from '../src/cli/testing/host.ts';
 import { startReplica } from '../src/embed/index.ts';
-import { pathProblemOf } from '../src/io/index.ts';
 import { directoryWith } from '../src/io/testing/files.ts';
+import { pathProblemOf } from '../src/options/index.ts';
 import { fencedFile } from '../src/recipes/fenced-file.ts';
 import { restoreMember, startServer } from '../src/server/index.ts';
 

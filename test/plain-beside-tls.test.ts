@@ -8,10 +8,10 @@ import { TestHost } from '../src/cli/testing/host.ts';
 import { Clerk, type ClerkOptions, fetchMembers, moveLeader } from '../src/client/index.ts';
 import { isTlsFailure } from '../src/client/internal.ts';
 import { silentLog } from '../src/io/index.ts';
-import { Authority } from '../src/io/testing/authority.ts';
 import { slow } from '../src/io/testing/tiers.ts';
 import { type ServerOptions, startServer } from '../src/server/index.ts';
 import { joinCluster } from '../src/server/membership/join.ts';
+import { Authority } from '../src/tls/testing/authority.ts';
 
 /* A caller that has asked for TLS never calls a plain port, whoever names that port. */
 

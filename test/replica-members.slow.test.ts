@@ -2,7 +2,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { findFreePorts } from '../src/cli/cluster/index.ts';
 import { MemberRemovedError, ReplicaError, type RunningReplica } from '../src/embed/index.ts';
 import { cluster, itemsOf, type List } from '../src/embed/testing/cluster.ts';
-import { Authority } from '../src/io/testing/authority.ts';
+import { Authority } from '../src/tls/testing/authority.ts';
 
 const PATIENT = { timeout: 60_000 };
 type Replica = RunningReplica<List>;

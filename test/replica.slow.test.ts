@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { findFreePorts } from '../src/cli/cluster/index.ts';
 import { cluster, itemsOf, listWith } from '../src/embed/testing/cluster.ts';
-import { Authority } from '../src/io/testing/authority.ts';
+import { Authority } from '../src/tls/testing/authority.ts';
 
 vi.setConfig({ testTimeout: 120_000 });
 const NAMES = ['a', 'b', 'c'];

@@ -8,8 +8,8 @@ import { resolveSettings } from '../src/cli/serve-settings.ts';
 import { TestHost } from '../src/cli/testing/host.ts';
 import { Clerk, type ClerkTls, KvError } from '../src/client/index.ts';
 import { type Log, silentLog } from '../src/io/index.ts';
-import { Authority, type Issued, type Wanted } from '../src/io/testing/authority.ts';
 import { type Server, type ServerOptions, startServer } from '../src/server/index.ts';
+import { Authority, type Issued, type Wanted } from '../src/tls/testing/authority.ts';
 
 /* Clerk, client port, members and their files, as in production: everything speaks TLS. */
 

@@ -7,7 +7,7 @@ import {
   type ListCall,
   s3Bucket,
   withRepeatablePuts,
-} from '../io/bucket/index.ts';
+} from '../bucket/index.ts';
 import { oneLine, withoutLogin } from '../lib/index.ts';
 import { decrypterOf, encrypterOf, isEncrypted, type Transform } from './cipher.ts';
 import { BackupError } from './error.ts';

@@ -1,6 +1,6 @@
 import { KvError } from '../api/index.ts';
+import { BucketError } from '../bucket/index.ts';
 import type { MembersOptions } from '../client/index.ts';
-import { BucketError } from '../io/bucket/index.ts';
 import { sleep } from '../io/index.ts';
 import { ClusterLevelError } from '../kv/index.ts';
 import { assert } from '../lib/index.ts';

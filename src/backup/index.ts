@@ -17,14 +17,16 @@
 import './check-require.ts';
 
 export type { KeyRange, KeyValue } from '../api/index.ts';
-export type { BucketCall, BucketItem, ListCall } from '../io/bucket/index.ts';
 export {
   type Bucket,
+  type BucketCall,
   BucketError,
+  type BucketItem,
+  type ListCall,
   memoryBucket,
   type S3Credentials,
   type S3Options,
-} from '../io/bucket/index.ts';
+} from '../bucket/index.ts';
 export { BackupError } from './error.ts';
 export type {
   ArchiveOptions,

@@ -1,10 +1,10 @@
+import type { Bucket, S3Options } from '../bucket/index.ts';
 import type { MembersOptions } from '../client/index.ts';
-import type { Bucket, S3Options } from '../io/bucket/index.ts';
+import type { Log } from '../io/index.ts';
 import {
   BOOLEAN,
   FUNCTION,
   integer,
-  type Log,
   type OptionNames,
   optionsProblemOf,
   pathProblemOf,
@@ -13,7 +13,7 @@ import {
   type Rules,
   SIGNAL,
   unknownOptions,
-} from '../io/index.ts';
+} from '../options/index.ts';
 import { BackupError } from './error.ts';
 
 /** Options of every function that uses an archive. */

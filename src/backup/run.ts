@@ -1,7 +1,7 @@
 import { KvError, NOTHING_ARCHIVED_MS } from '../api/index.ts';
+import { BucketError } from '../bucket/index.ts';
 import type { MembersOptions } from '../client/index.ts';
 import { sendReceipt, traitsOf } from '../client/internal.ts';
-import { BucketError } from '../io/bucket/index.ts';
 import { backoffMs, onAbort, sleep, type Timer } from '../io/index.ts';
 import { asError, InvariantViolation } from '../lib/index.ts';
 import { Archive } from './archive.ts';

@@ -1,5 +1,5 @@
 import { KvError } from '../api/index.ts';
-import { mismatchOf, shown } from '../io/index.ts';
+import { mismatchOf, shown } from '../options/index.ts';
 
 /* Argument checks for untyped callers. */
 

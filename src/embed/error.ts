@@ -46,7 +46,7 @@ export function quoted(name: string): string {
   });
 }
 
-export { grouped } from '../io/index.ts';
+export { grouped } from '../options/index.ts';
 
 /** The first line of anything that was thrown. */
 export function reasonOf(cause: unknown): string {

@@ -1,6 +1,7 @@
 import { isPromise } from 'node:util/types';
-import { type Clock, FUNCTION, type Rule, STRING, shown, sleep, type Timer } from '../io/index.ts';
+import { type Clock, sleep, type Timer } from '../io/index.ts';
 import type { MemberCore, OwnBulkMessage } from '../member/index.ts';
+import { FUNCTION, type Rule, STRING, shown } from '../options/index.ts';
 import { type Call, Calls } from './calls.ts';
 import { Commands } from './commands.ts';
 import { copyOf } from './copy.ts';

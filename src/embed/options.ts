@@ -3,25 +3,11 @@ import { isAsyncFunction } from 'node:util/types';
 import {
   type Address,
   adaptedLog,
-  BOOLEAN,
-  booleanIn,
-  FUNCTION,
   type Io,
-  integer,
   type Log,
   memoryDisk,
-  numberIn,
-  OBJECT,
-  oneOf,
-  optionsProblemOf,
-  pathProblemOf,
-  problemOf,
-  type Rule,
-  type Rules,
   realPath,
-  SIGNAL,
   type SimulatedProcess,
-  shown,
   silentLog,
   simulator,
   standardErrorLog,
@@ -29,7 +15,6 @@ import {
   systemDisk,
   systemNetwork,
   systemRandom,
-  unknownOptions,
 } from '../io/index.ts';
 import {
   bindAddress,
@@ -39,6 +24,23 @@ import {
   localhostAddress,
   parseUrl,
 } from '../member/index.ts';
+import {
+  BOOLEAN,
+  booleanIn,
+  FUNCTION,
+  integer,
+  numberIn,
+  OBJECT,
+  oneOf,
+  optionsProblemOf,
+  pathProblemOf,
+  problemOf,
+  type Rule,
+  type Rules,
+  SIGNAL,
+  shown,
+  unknownOptions,
+} from '../options/index.ts';
 import type { ReplicaTiming } from '../replica/index.ts';
 import { ReplicaError, reasonOf } from './error.ts';
 import { encodeState } from './guarded-machine.ts';

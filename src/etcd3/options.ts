@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { problemOf, type Rule, type Rules, STRING, unknownOptions } from '../io/index.ts';
+import { problemOf, type Rule, type Rules, STRING, unknownOptions } from '../options/index.ts';
 
 /**
  * Options of `withExactlyOnce`. Numbers may be text. An unknown option or a wrong value is a

@@ -3,9 +3,9 @@ import { readFileSync } from 'node:fs';
 import { connect } from 'node:http2';
 import type { SecureContextOptions } from 'node:tls';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { Authority } from '../io/testing/authority.ts';
 import { slow } from '../io/testing/tiers.ts';
 import { type Server, startServer } from '../server/index.ts';
+import { Authority } from '../tls/testing/authority.ts';
 import { post } from './testing/post.ts';
 
 /*

@@ -16,7 +16,6 @@ export { afterPromises, type Clock, nextTick, systemClock, type Timer } from './
 export { decoderFor, decodeText, NOT_TEXT } from './decode-text.ts';
 export { type Disk, DiskError, type DiskFile, type DiskLock, type NeededFile } from './disk.ts';
 export { absolutePath, realPath } from './disk-path.ts';
-export { encryptedNetwork } from './encrypted-network.ts';
 export { type Inlet, Intake } from './intake.ts';
 export { type Log, type LogFields, silentLog, standardErrorLog } from './log.ts';
 export { LogThrottle } from './log-throttle.ts';
@@ -29,30 +28,6 @@ export { adaptedLog } from './plain-fields.ts';
 export { type Random, systemRandom } from './random.ts';
 export { RankedQueues } from './ranked-queues.ts';
 export { renameWithRetries } from './rename.ts';
-export {
-  BOOLEAN,
-  booleanIn,
-  FUNCTION,
-  grouped,
-  integer,
-  mismatchOf,
-  missingSecretFileProblemOf,
-  namesProblemOf,
-  numberIn,
-  OBJECT,
-  type OptionNames,
-  oneOf,
-  optionsProblemOf,
-  pathProblemOf,
-  problemOf,
-  type Rule,
-  type Rules,
-  SIGNAL,
-  STRING,
-  shown,
-  unknownOptions,
-  withMethod,
-} from './rules.ts';
 export { openScratchFile, type ScratchFile } from './scratch-file.ts';
 export {
   NO_SIMULATOR,
@@ -64,24 +39,6 @@ export {
 } from './simulator.ts';
 export { systemDisk } from './system-disk.ts';
 export { systemNetwork } from './system-network.ts';
-export {
-  commonNamesOf,
-  type KeyPair,
-  type Lifetime,
-  type Subject,
-  TlsAuthority,
-} from './tls/authority.ts';
-export { allowsUsage, isSignedBy, relatedAuthorities, signersOf } from './tls/chains.ts';
-export { certificatesIn, TlsError, type TlsFiles } from './tls/credentials.ts';
-export { openTlsMaterial, type TlsMaterial } from './tls/material.ts';
-export { tlsNetwork } from './tls/network.ts';
-export type { CertificateRole } from './tls/own-check.ts';
-export { pemText } from './tls/pem.ts';
-export { TLS_PROTOCOL, type TlsProtocol, tlsProtocol } from './tls/protocol.ts';
-export { ALL_NAMES, type AllowedNames } from './tls/rules.ts';
-export { keepSelfSigned } from './tls/self-signed.ts';
-export { createTlsServer } from './tls/server.ts';
-export { lacksAnchor } from './tls/trust.ts';
 export {
   abortable,
   backoffMs,
@@ -105,5 +62,13 @@ export interface Io {
 export { hostLookup } from './host-lookup.ts';
 export { containedLog, lazyImport, OptionalTask } from './optional-task.ts';
 export { processName } from './process-name.ts';
-export { listenOptions } from './socket-connection.ts';
+export {
+  failedConnection,
+  listenOptions,
+  PLAIN,
+  remoteOf,
+  SocketConnection,
+  type SocketKind,
+  startListening,
+} from './socket-connection.ts';
 export { Thread } from './thread.ts';

@@ -2,8 +2,9 @@ import { randomUUID } from 'node:crypto';
 import { mkdir, open, readdir, readFile, rm, stat, statfs } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { KvError } from '../api/index.ts';
-import { pathProblemOf, renameWithRetries } from '../io/index.ts';
+import { renameWithRetries } from '../io/index.ts';
 import { isBytes } from '../lib/index.ts';
+import { pathProblemOf } from '../options/index.ts';
 import { check, integer, RECIPE_LIMITS, type Rule } from '../work/index.ts';
 
 /*

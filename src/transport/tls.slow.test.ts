@@ -1,6 +1,7 @@
 import { afterAll, afterEach, expect, test, vi } from 'vitest';
-import { openTlsMaterial, systemClock, systemRandom, tlsNetwork } from '../io/index.ts';
-import { Authority, type Wanted } from '../io/testing/authority.ts';
+import { systemClock, systemRandom } from '../io/index.ts';
+import { openTlsMaterial, tlsNetwork } from '../tls/index.ts';
+import { Authority, type Wanted } from '../tls/testing/authority.ts';
 import { append, CLUSTER, chunk, kept, RecordingLog } from './testing/index.ts';
 import { openTransport } from './transport.ts';
 import type { Peer, PeerMessage, PeerTransport } from './types.ts';

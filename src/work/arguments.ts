@@ -6,7 +6,7 @@ import {
   problemOf,
   type Rule,
   type Rules,
-} from '../io/index.ts';
+} from '../options/index.ts';
 import { RECIPE_LIMITS } from './limits.ts';
 
 export {
@@ -19,7 +19,7 @@ export {
   SIGNAL,
   STRING,
   withMethod,
-} from '../io/index.ts';
+} from '../options/index.ts';
 
 export const LEASE_TTL = integer(RECIPE_LIMITS.ttlMsMin, RECIPE_LIMITS.timerMsMax);
 export const TIMEOUT = integer(1, RECIPE_LIMITS.timerMsMax);

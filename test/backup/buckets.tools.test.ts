@@ -1,8 +1,8 @@
 import { beforeAll, describe, expect, test } from 'vitest';
 import { runBackup, type S3Options, verifyBackup } from '../../src/backup/index.ts';
 import { backUp, oneMember, restored } from '../../src/backup/testing/rig.ts';
-import { s3Bucket } from '../../src/io/bucket/index.ts';
-import { bucketSuite } from '../../src/io/bucket/testing/suite.ts';
+import { s3Bucket } from '../../src/bucket/index.ts';
+import { bucketSuite } from '../../src/bucket/testing/suite.ts';
 import { requireTools } from '../../src/io/testing/tools.ts';
 import { CREDENTIALS, startStore } from './stores.ts';
 

@@ -3,9 +3,9 @@ import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { sendSigned } from '../../src/bucket/s3-request.ts';
 import { findFreePorts } from '../../src/cli/cluster/index.ts';
 import { eventually } from '../../src/cli/testing/process.ts';
-import { sendSigned } from '../../src/io/bucket/s3-request.ts';
 
 export const CREDENTIALS = { accessKeyId: 'tester', secretAccessKey: 'only/for+tests' };
 const { accessKeyId: accessKey, secretAccessKey: secretKey } = CREDENTIALS;

@@ -8,10 +8,10 @@ import { findFreePorts } from '../../src/cli/cluster/index.ts';
 import { grpcChannels } from '../../src/client/connection/grpc-channel.ts';
 import { Clerk, fetchMembers, moveLeader, parseEndpoint } from '../../src/client/index.ts';
 import { systemClock } from '../../src/io/index.ts';
-import { Authority } from '../../src/io/testing/authority.ts';
 import { testMember } from '../../src/server/calls/testing/member.ts';
 import { encodeMoveRequest } from '../../src/server/member/move-request.ts';
 import { Members } from '../../src/server/testing/members.ts';
+import { Authority } from '../../src/tls/testing/authority.ts';
 
 test('a follower serves a clerk that reaches no other member', async () => {
   const [closed] = await findFreePorts(1);

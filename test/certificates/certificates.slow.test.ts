@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { Authority } from '../../src/io/testing/authority.ts';
+import { Authority } from '../../src/tls/testing/authority.ts';
 import { quorate, Site, WITHIN } from './site.ts';
 
 const [A, B, C, D] = ['127.0.0.11', '127.0.0.12', '127.0.0.13', '127.0.0.14'] as const;

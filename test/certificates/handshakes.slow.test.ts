@@ -6,18 +6,13 @@ import { connect, createServer } from 'node:tls';
 import fc from 'fast-check';
 import { expect, onTestFinished, test } from 'vitest';
 import { fetchMembers } from '../../src/client/index.ts';
-import {
-  type LogFields,
-  openTlsMaterial,
-  silentLog,
-  systemClock,
-  tlsNetwork,
-} from '../../src/io/index.ts';
-import type { Issued } from '../../src/io/testing/authority.ts';
+import { type LogFields, silentLog, systemClock } from '../../src/io/index.ts';
 import { SEED, sized } from '../../src/io/testing/variables.ts';
-import { TLS_LIMITS } from '../../src/io/tls/limits.ts';
 import { deferred } from '../../src/lib/index.ts';
 import { startServer } from '../../src/server/index.ts';
+import { openTlsMaterial, tlsNetwork } from '../../src/tls/index.ts';
+import { TLS_LIMITS } from '../../src/tls/limits.ts';
+import type { Issued } from '../../src/tls/testing/authority.ts';
 import {
   DRAWN,
   type Drawn,

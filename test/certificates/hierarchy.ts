@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto';
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import fc from 'fast-check';
-import { Authority, type Issued, type Wanted } from '../../src/io/testing/authority.ts';
+import { Authority, type Issued, type Wanted } from '../../src/tls/testing/authority.ts';
 
 /*
  * Draws the files of a company's authorities, and says which holders they must admit.

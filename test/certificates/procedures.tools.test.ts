@@ -3,9 +3,9 @@ import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { fetchMembers } from '../../src/client/index.ts';
-import { Authority, type Issued } from '../../src/io/testing/authority.ts';
 import { requireTools } from '../../src/io/testing/tools.ts';
 import { startServer } from '../../src/server/index.ts';
+import { Authority, type Issued } from '../../src/tls/testing/authority.ts';
 import { readPage } from '../operating/page.ts';
 
 /* Runs "Trust both authorities" of TLS.md on each kind of trusted file, as the old and the new one. */

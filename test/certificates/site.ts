@@ -9,9 +9,10 @@ import { run } from '../../src/cli/program.ts';
 import { gatherSettings } from '../../src/cli/serve/gather-settings.ts';
 import { serverOptions } from '../../src/cli/serve/server-options.ts';
 import { TestHost } from '../../src/cli/testing/host.ts';
-import type { LogFields, Subject } from '../../src/io/index.ts';
-import { TLS_LIMITS } from '../../src/io/tls/limits.ts';
+import type { LogFields } from '../../src/io/index.ts';
 import { type Server, type ServerOptions, startServer } from '../../src/server/index.ts';
+import type { Subject } from '../../src/tls/index.ts';
+import { TLS_LIMITS } from '../../src/tls/limits.ts';
 
 /** Only a hang reaches this limit. */
 export const WITHIN = { timeout: 40_000 };

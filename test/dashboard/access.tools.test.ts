@@ -9,10 +9,10 @@ import type { Browser } from 'playwright-core';
 import { afterAll, beforeAll, expect, inject, test, vi } from 'vitest';
 import { findFreePorts } from '../../src/cli/cluster/index.ts';
 import { Clerk } from '../../src/client/index.ts';
-import { Authority, type Issued } from '../../src/io/testing/authority.ts';
 import { requireTools } from '../../src/io/testing/tools.ts';
 import { queue } from '../../src/recipes/index.ts';
 import type { AuditEntry, Server } from '../../src/server/index.ts';
+import { Authority, type Issued } from '../../src/tls/testing/authority.ts';
 import { base64, CHROMIUM, launch, sees, Visitor } from './visitor.ts';
 
 requireTools(CHROMIUM);

@@ -3,8 +3,8 @@ import { Etcd3 } from 'etcd3';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { findFreePorts } from '../../src/cli/cluster/index.ts';
 import { type Clerk, changeAccess } from '../../src/client/index.ts';
-import { Authority } from '../../src/io/testing/authority.ts';
 import { requireTools } from '../../src/io/testing/tools.ts';
+import { Authority } from '../../src/tls/testing/authority.ts';
 import {
   codeOf,
   connect,

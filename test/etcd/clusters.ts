@@ -1,6 +1,6 @@
 import { findFreePorts } from '../../src/cli/cluster/index.ts';
-import { Authority } from '../../src/io/testing/authority.ts';
 import { type Server, type ServerOptions, startServer } from '../../src/server/index.ts';
+import { Authority } from '../../src/tls/testing/authority.ts';
 import { Etcdctl } from './etcdctl-process.ts';
 import { RealEtcd } from './real-etcd.ts';
 

@@ -6,8 +6,8 @@ import { promisify } from 'node:util';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { findFreePorts, MemberProcess } from '../../src/cli/cluster/index.ts';
 import { quorate, quorateCommand } from '../../src/cli/testing/process.ts';
-import { Authority } from '../../src/io/testing/authority.ts';
 import { requireTools } from '../../src/io/testing/tools.ts';
+import { Authority } from '../../src/tls/testing/authority.ts';
 
 requireTools('etcdctl', 'printf');
 

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, inject, onTestFinished, vi } from 'vitest';
 import { findFreePorts } from '../../src/cli/cluster/index.ts';
 import { fetchMembers } from '../../src/client/index.ts';
-import { Authority } from '../../src/io/testing/authority.ts';
+import { Authority } from '../../src/tls/testing/authority.ts';
 import {
   type Container,
   type Manifest,

@@ -8,10 +8,10 @@ import { expect, onTestFinished, test } from 'vitest';
 import { findFreePorts, MemberProcess } from '../../src/cli/cluster/index.ts';
 import { quorateCommand } from '../../src/cli/testing/process.ts';
 import { Clerk } from '../../src/client/index.ts';
-import { Authority } from '../../src/io/testing/authority.ts';
 import { requireTools } from '../../src/io/testing/tools.ts';
-import { TLS_LIMITS } from '../../src/io/tls/limits.ts';
 import { queue } from '../../src/recipes/index.ts';
+import { TLS_LIMITS } from '../../src/tls/limits.ts';
+import { Authority } from '../../src/tls/testing/authority.ts';
 import { CAN_FILL } from '../operator/volumes.ts';
 
 /* A real member returns memory, serves metrics, logs and reloads certificates on a poor machine. */

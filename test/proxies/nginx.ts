@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { onTestFinished, vi } from 'vitest';
 import { findFreePorts } from '../../src/cli/cluster/index.ts';
 import type { Fetch } from '../../src/client/index.ts';
-import { Authority } from '../../src/io/testing/authority.ts';
+import { Authority } from '../../src/tls/testing/authority.ts';
 
 /**
  * nginx with packaging/nginx.conf, until the end of the test. For members with TLS, `fileOf`

@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { runBackup, verifyBackup } from '../../src/backup/index.ts';
+import { BucketError } from '../../src/bucket/index.ts';
 import { type Clerk, changeQuota } from '../../src/client/index.ts';
 import { startReplica } from '../../src/embed/index.ts';
 import { withExactlyOnce } from '../../src/etcd3/index.ts';
-import { BucketError } from '../../src/io/bucket/index.ts';
 import { sleepUntil } from '../../src/io/index.ts';
 import { ManualClock } from '../../src/io/testing/manual-clock.ts';
 import { slow } from '../../src/io/testing/tiers.ts';

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import * as buckets from '../../src/bucket/repeatable.ts';
 import * as input from '../../src/cli/data/input.ts';
-import * as buckets from '../../src/io/bucket/repeatable.ts';
 import { SEED, seedsOr, sized } from '../../src/io/testing/variables.ts';
 import * as recipeKeys from '../../src/jobs/format/kinds.ts';
 import { CompactionHolds } from '../../src/kv/holds.ts';

@@ -5,7 +5,8 @@ import {
   KvError,
   validateQuery,
 } from '../../api/index.ts';
-import { type OptionNames, onAbort } from '../../io/index.ts';
+import { onAbort } from '../../io/index.ts';
+import type { OptionNames } from '../../options/index.ts';
 import { expectSignal, flagOf } from '../arguments.ts';
 import { type Core, refuse } from '../core.ts';
 import { CLERK_LIMITS } from '../limits.ts';

@@ -1,6 +1,7 @@
 import { KvError } from '../../api/index.ts';
 import { noEffect } from '../../client/internal.ts';
-import { unknownOptions, warnOnce } from '../../io/index.ts';
+import { warnOnce } from '../../io/index.ts';
+import { unknownOptions } from '../../options/index.ts';
 import { checkOptions, grouped } from '../../work/index.ts';
 import type { StoredJob } from '../format/index.ts';
 import { checkBackoff, type Kept } from '../producer/options.ts';

@@ -1,5 +1,5 @@
 import type { CallOptions } from '../../client/index.ts';
-import { oneOf } from '../../io/index.ts';
+import { oneOf } from '../../options/index.ts';
 import {
   BOOLEAN,
   FUNCTION,

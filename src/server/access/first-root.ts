@@ -8,16 +8,10 @@ import {
   ROOT_ROLE,
 } from '../../api/index.ts';
 import { isBcryptHash, type StateRows } from '../../etcd/file/index.ts';
-import {
-  type Clock,
-  decodeText,
-  type Log,
-  type LogFields,
-  missingSecretFileProblemOf,
-  type Timer,
-} from '../../io/index.ts';
+import { type Clock, decodeText, type Log, type LogFields, type Timer } from '../../io/index.ts';
 import { asError, deferred } from '../../lib/index.ts';
 import { ConfigError } from '../../member/index.ts';
+import { missingSecretFileProblemOf } from '../../options/index.ts';
 import type { LocalState, MemberRequests } from '../member/faces.ts';
 import { askBarrier } from './barrier.ts';
 

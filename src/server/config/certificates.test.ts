@@ -5,18 +5,11 @@ import { parseEndpoint } from '../../client/connection/endpoint.ts';
 import { type ClerkTls, fetchMembers } from '../../client/index.ts';
 import { fetchPage } from '../../doctor/page.ts';
 import { openNetwork } from '../../embed/peers.ts';
-import {
-  type Io,
-  type Network,
-  openTlsMaterial,
-  silentLog,
-  systemClock,
-  systemNetwork,
-  tlsNetwork,
-} from '../../io/index.ts';
-import { Authority, type Issued, type Wanted } from '../../io/testing/authority.ts';
+import { type Io, type Network, silentLog, systemClock, systemNetwork } from '../../io/index.ts';
 import { deferred } from '../../lib/index.ts';
 import { Closers } from '../../member/closers.ts';
+import { openTlsMaterial, tlsNetwork } from '../../tls/index.ts';
+import { Authority, type Issued, type Wanted } from '../../tls/testing/authority.ts';
 import { testMember } from '../calls/testing/member.ts';
 import { networkOf } from '../member/peer-links.ts';
 import type { ClientTlsOptions, PeerTlsOptions } from '../settings/options.ts';

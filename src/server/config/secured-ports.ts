@@ -1,6 +1,7 @@
-import type { AllowedNames, CertificateRole, Io, TlsMaterial } from '../../io/index.ts';
+import type { Io } from '../../io/index.ts';
 import { assert } from '../../lib/index.ts';
 import type { Closers, UrlAddress } from '../../member/index.ts';
+import type { AllowedNames, CertificateRole, TlsMaterial } from '../../tls/index.ts';
 import { sharedAuthorities, sharedAuthorityWarning } from './shared-authority.ts';
 import { openPortTls, type PortTls, type ServerTls } from './tls.ts';
 

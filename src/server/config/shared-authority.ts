@@ -1,6 +1,6 @@
 import { X509Certificate } from 'node:crypto';
 import { advise } from '../../advice/index.ts';
-import { isSignedBy, relatedAuthorities } from '../../io/index.ts';
+import { isSignedBy, relatedAuthorities } from '../../tls/index.ts';
 import type { Asker } from '../../transport/index.ts';
 import type { SecuredPorts } from './secured-ports.ts';
 

@@ -17,11 +17,11 @@ import {
   systemClock,
   type Timer,
 } from '../../io/index.ts';
-import { Authority } from '../../io/testing/authority.ts';
 import { expectMode } from '../../io/testing/files.ts';
 import { slow } from '../../io/testing/tiers.ts';
-import { TLS_LIMITS } from '../../io/tls/limits.ts';
 import { ConfigError } from '../../member/config-error.ts';
+import { TLS_LIMITS } from '../../tls/limits.ts';
+import { Authority } from '../../tls/testing/authority.ts';
 import { type Server, startServer } from '../server.ts';
 import type { ClientTlsOptions, PeerTlsOptions, ServerOptions } from '../settings/options.ts';
 import { resolveConfig } from './config.ts';

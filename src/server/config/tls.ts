@@ -1,12 +1,11 @@
 import { join } from 'node:path';
+import { absolutePath, type Clock, type Log } from '../../io/index.ts';
+import { ConfigError, parseUrl } from '../../member/index.ts';
 import {
   ALL_NAMES,
   type AllowedNames,
-  absolutePath,
   type CertificateRole,
-  type Clock,
   keepSelfSigned,
-  type Log,
   openTlsMaterial,
   TLS_PROTOCOL,
   TlsError,
@@ -14,8 +13,7 @@ import {
   type TlsMaterial,
   type TlsProtocol,
   tlsProtocol,
-} from '../../io/index.ts';
-import { ConfigError, parseUrl } from '../../member/index.ts';
+} from '../../tls/index.ts';
 import type { ClientTlsOptions, PeerTlsOptions, ServerOptions } from '../settings/options.ts';
 import { SETTINGS } from '../settings/table.ts';
 import type { ServerConfig } from './config.ts';

@@ -12,7 +12,6 @@ import type { GrpcServer } from '../../grpc/index.ts';
 import {
   type Address,
   type Clock,
-  createTlsServer,
   Intake,
   type Log,
   listenOptions,
@@ -20,6 +19,7 @@ import {
   type Timer,
 } from '../../io/index.ts';
 import { concatBytes } from '../../lib/index.ts';
+import { createTlsServer } from '../../tls/index.ts';
 import { DOOR_LIMITS, type DoorLimits } from '../base/limits.ts';
 import type { DoorTls } from '../config/secured-ports.ts';
 import { RequestQueue } from './request-queue.ts';

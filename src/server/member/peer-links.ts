@@ -1,15 +1,9 @@
 import { decodeMembers, type MemberRecord } from '../../api/index.ts';
-import {
-  type Address,
-  type Connection,
-  encryptedNetwork,
-  type Io,
-  type Network,
-  tlsNetwork,
-} from '../../io/index.ts';
+import type { Address, Connection, Io, Network } from '../../io/index.ts';
 import { assert } from '../../lib/index.ts';
 import type { OpenAskLink } from '../../member/index.ts';
 import { askLinks, openPeerLinks } from '../../member/index.ts';
+import { encryptedNetwork, tlsNetwork } from '../../tls/index.ts';
 import {
   askMembers,
   type Caller,

@@ -1,14 +1,9 @@
 import { afterAll, expect, onTestFinished, test } from 'vitest';
 import { decodeMembers } from '../../api/index.ts';
-import {
-  openTlsMaterial,
-  silentLog,
-  systemClock,
-  systemRandom,
-  tlsNetwork,
-} from '../../io/index.ts';
-import { Authority } from '../../io/testing/authority.ts';
+import { silentLog, systemClock, systemRandom } from '../../io/index.ts';
 import { slow } from '../../io/testing/tiers.ts';
+import { openTlsMaterial, tlsNetwork } from '../../tls/index.ts';
+import { Authority } from '../../tls/testing/authority.ts';
 import { askMembers } from '../../transport/index.ts';
 import { testMember } from '../calls/testing/member.ts';
 import { withDefaults } from '../settings/derived.ts';

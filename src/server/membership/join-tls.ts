@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import type { ClerkTls } from '../../client/index.ts';
-import { allowsUsage, certificatesIn, signersOf } from '../../io/index.ts';
+import { allowsUsage, certificatesIn, signersOf } from '../../tls/index.ts';
 import type { ServerOptions } from '../settings/options.ts';
 
 /**

@@ -1,5 +1,6 @@
+import { adaptedLog } from '../../io/index.ts';
+import { ConfigError, FOUNDING_RULES } from '../../member/index.ts';
 import {
-  adaptedLog,
   BOOLEAN,
   booleanIn,
   numberIn,
@@ -10,8 +11,7 @@ import {
   type Rules,
   STRING,
   unknownOptions,
-} from '../../io/index.ts';
-import { ConfigError, FOUNDING_RULES } from '../../member/index.ts';
+} from '../../options/index.ts';
 import { OPTION_ROWS } from './derived.ts';
 import type { Section, Setting } from './kinds.ts';
 import type { JwtOptions, ServerOptions } from './options.ts';

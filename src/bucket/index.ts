@@ -1,0 +1,19 @@
+/**
+ * Named objects that never change: in a directory, in an S3-compatible store, or in memory. Members
+ * and clerks load none of its packages.
+ */
+
+export { findS3Options } from './aws-settings.ts';
+export {
+  type Bucket,
+  type BucketCall,
+  BucketError,
+  type BucketItem,
+  type ListCall,
+} from './bucket.ts';
+export { directoryBucket } from './directory.ts';
+export { memoryBucket } from './memory.ts';
+export { withRepeatablePuts } from './repeatable.ts';
+export { s3Bucket } from './s3.ts';
+export type { S3Credentials, S3Options } from './s3-settings.ts';
+export { bare, linesOf } from './secret-file.ts';

@@ -1,0 +1,25 @@
+import { equalBytes } from '../lib/index.ts';
+import type { Bucket } from './bucket.ts';
+
+/**
+ * Counts a failed put as a success if the bucket has these bytes. After a lost reply, a bucket that
+ * forbids overwriting refuses every repetition. The bucket must show only durable objects.
+ */
+export function withRepeatablePuts(bucket: Bucket): Bucket {
+  return {
+    get: (name, call) => bucket.get(name, call),
+    list: (folder, call) => bucket.list(folder, call),
+    delete: (name, call) => bucket.delete(name, call),
+    async put(name, data, call) {
+      try {
+        await bucket.put(name, data, call);
+      } catch (error) {
+        if (call?.signal?.aborted === true) throw error;
+        // If the read fails too, the put's error says more.
+        const [read] = await Promise.allSettled([bucket.get(name, call)]);
+        const found = read.status === 'fulfilled' ? read.value : null;
+        if (found === null || !equalBytes(found, data)) throw error;
+      }
+    },
+  };
+}

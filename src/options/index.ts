@@ -1,0 +1,26 @@
+/** The checker of arguments and options, which all public functions share. */
+
+export {
+  BOOLEAN,
+  booleanIn,
+  FUNCTION,
+  grouped,
+  integer,
+  mismatchOf,
+  missingSecretFileProblemOf,
+  namesProblemOf,
+  numberIn,
+  OBJECT,
+  type OptionNames,
+  oneOf,
+  optionsProblemOf,
+  pathProblemOf,
+  problemOf,
+  type Rule,
+  type Rules,
+  SIGNAL,
+  STRING,
+  shown,
+  unknownOptions,
+  withMethod,
+} from './rules.ts';

@@ -1,0 +1,56 @@
+import { connect as connectTls } from 'node:tls';
+import {
+  type Address,
+  type Clock,
+  type Connection,
+  failedConnection,
+  hostLookup,
+  type Listener,
+  type Log,
+  type Network,
+  remoteOf,
+  SocketConnection,
+  type SocketKind,
+  startListening,
+} from '../io/index.ts';
+import type { TlsMaterial } from './material.ts';
+import { ALL_NAMES } from './rules.ts';
+import { createTlsServer } from './server.ts';
+
+export interface EncryptedNetworkOptions {
+  /** Its certificate may be self-signed. */
+  readonly material: TlsMaterial;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+/** Every host is trusted, as without TLS. */
+const UNPROVEN: SocketKind = { openEvent: 'secureConnect', provesHost: () => true };
+
+/**
+ * TLS without authentication. It stops eavesdroppers, but not active attackers. etcd:
+ * `--peer-auto-tls`.
+ */
+export function encryptedNetwork({ material, clock, log }: EncryptedNetworkOptions): Network {
+  return {
+    listen(address: Address, onConnection): Promise<Listener> {
+      const rules = { askCertificate: false, allowed: ALL_NAMES, protocols: [] };
+      const server = createTlsServer({ material, ...rules, clock, log }, (socket) => {
+        onConnection(new SocketConnection(socket, remoteOf(socket), UNPROVEN));
+      });
+      return startListening(server, address);
+    },
+    connect({ host, port }): Connection {
+      const { client } = material.current;
+      const remote = `${host}:${port}`;
+      try {
+        const unchecked = { secureContext: client, rejectUnauthorized: false };
+        const socket = connectTls({ host, port, lookup: hostLookup.lookup, ...unchecked });
+        socket.setNoDelay(true).setKeepAlive(true);
+        return new SocketConnection(socket, remote, UNPROVEN);
+      } catch (error) {
+        return failedConnection(error, remote, UNPROVEN);
+      }
+    },
+  };
+}
