@@ -8,7 +8,7 @@ import { beforeAll, describe, expect, inject, test } from 'vitest';
 import { ProcessCluster } from '../src/cli/cluster/index.ts';
 
 const DIST = new URL('..', pathToFileURL(inject('quorateMain'))).href;
-const SHARED = ['api', 'client', 'io', 'lib'];
+const SHARED = ['api', 'client', 'io', 'lib', 'options', 'tls'];
 
 /** The sources of the files that a new process loads for a clerk, as paths below `src`. */
 async function loadedFor(store: string): Promise<string[]> {
@@ -96,7 +96,7 @@ describe('the bundled command', () => {
 
   test('loads no server, no installed package and under 700 kB for a put', () => {
     expect(put.sources).toContain('src/client/clerk.ts');
-    expect(matching(put.sources, /^src\/(?!(api|cli|client|io|lib)\/)/)).toEqual([]);
+    expect(matching(put.sources, /^src\/(?!(api|cli|client|io|lib|options|tls)\/)/)).toEqual([]);
     expect(matching(put.names, /^\/(?!.*\/dist\/bundle\/)|^(child_process|zlib)$/)).toEqual([]);
     expect(put.texts.join('').length).toBeLessThan(700_000);
   });

@@ -1,8 +1,10 @@
+import { VOTERS_MAX } from '../member/index.ts';
+
 const MIB = 1024 * 1024;
 
 /** Bounds of an embedded member. */
 export const EMBED_LIMITS = {
-  membersMax: 9,
+  membersMax: VOTERS_MAX,
   /** Questions of joining members whose outcomes a member keeps. */
   questionsMax: 64,
   /** One encoded command or answer. */

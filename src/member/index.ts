@@ -12,17 +12,16 @@
  */
 
 export { initialIds } from './changes/ids.ts';
-export { type ChangeRules, MemberChanges } from './changes/member-changes.ts';
+export type { ChangeRules } from './changes/member-changes.ts';
 export type { Awaited } from './changes/missing-founders.ts';
-export { MemberRemovedError, removalOf, stayMs } from './changes/removed.ts';
-export { Roster, sharesAddress, withNewerUrls } from './changes/roster.ts';
-export { blankVerdict, reportedVoters } from './changes/two-founders.ts';
+export { MemberRemovedError, removalOf } from './changes/removed.ts';
+export { sharesAddress, withConfigured } from './changes/roster.ts';
+export { blankVerdict } from './changes/two-founders.ts';
 export { Closers } from './closers.ts';
 export { ConfigError } from './config-error.ts';
 export { type CoreConfig, type CoreParts, MemberCore } from './core.ts';
-export { handOver } from './hand-over.ts';
 export { askLinks, openPeerLinks } from './links.ts';
-export { type ConfiguredMember, type Membership, problemOfName } from './membership.ts';
+export { type ConfiguredMember, type Membership, problemOfName, VOTERS_MAX } from './membership.ts';
 export {
   dialableUrls,
   IPV4_LOOPBACK,
@@ -32,7 +31,6 @@ export {
   ownAddress,
 } from './own-address.ts';
 export type { OwnBulkMessage } from './peer-handlers.ts';
-export { FileWatch } from './rescue/file-watch.ts';
 export {
   findSaved,
   isOlderThan,
@@ -40,7 +38,6 @@ export {
   listSaved,
   type SavedFile,
   type SavedState,
-  saveSomewhere,
   unfinishedText,
 } from './rescue/rescue-place.ts';
 export { type RescueParts, watchFiles } from './rescue/watch-files.ts';
@@ -81,8 +78,8 @@ export {
   mismatchError,
   type Verdict,
 } from './start/directory-parts.ts';
-export { DivergenceMarker, divergedText, type MarkerLocation } from './start/divergence-marker.ts';
-export { emptyStartOf, floorOf, hasHistory, majorityOf } from './start/floor.ts';
+export { divergedText, type MarkerLocation } from './start/divergence-marker.ts';
+export { floorOf, hasHistory, majorityOf } from './start/floor.ts';
 export { askFloorOfFounder, baseOf, freshLog } from './start/lost-log.ts';
 export { rejoinOlderCopy } from './start/older-copy.ts';
 export {

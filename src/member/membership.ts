@@ -1,6 +1,8 @@
 import type { MemberRole } from '../api/index.ts';
 import type { MemberId } from '../raft/index.ts';
 
+/** Founders, or voters and the learners that will vote. */
+export const VOTERS_MAX = 9;
 const NAME_BYTES_MAX = 128;
 
 /** A member as configured at the start. */

@@ -6,13 +6,12 @@ import {
 } from '../../api/index.ts';
 import type { Members } from '../../kv/index.ts';
 import type { MemberId } from '../../raft/index.ts';
-import { problemOfName } from '../membership.ts';
+import { problemOfName, VOTERS_MAX } from '../membership.ts';
+import { majorityOf } from '../start/floor.ts';
 import { isPeerUrl } from '../url.ts';
 
 /* Decides whether a membership change is allowed now. The checks run in etcd's order. */
 
-/** Voters, and learners that will vote. */
-const VOTERS_MAX = 9;
 /** Permanent learners, which cost bandwidth and do not vote; etcd's default. */
 export const LEARNERS_MAX = 1;
 /** Characters of a name that a refusal repeats. No valid name is that long. */
@@ -85,7 +84,7 @@ function refusalOfAdd(
   // A member that gives its name is running and votes only after catching up, so it weakens no
   // quorum. etcd's clients add a member first and start it later, and expect these refusals.
   const isFull = standing.isStrict && voters.length > 1 && name === '';
-  const quorum = quorumOf(voters.length + 1 - leaves);
+  const quorum = majorityOf(voters.length + 1 - leaves);
   if (isFull && !isLearner && startedOf(voters) < quorum) return notEnoughStarted(voters, quorum);
   if (isFull && connectedOf(voters, standing) < quorum) return unhealthy(voters, quorum, standing);
   if (removed.includes(id)) return notFound(id);
@@ -129,14 +128,15 @@ function riskOfRemove(id: MemberId, standing: Standing): Refused {
   const rest = voters.filter(isOther);
   const present = withVote(standing).filter(isOther);
   if (present.length === 0) return refused('notEnoughStarted', LAST_VOTER);
-  if (startedOf(rest) < quorumOf(rest.length)) return notEnoughStarted(rest, quorumOf(rest.length));
-  const quorum = quorumOf(present.length);
+  if (startedOf(rest) < majorityOf(rest.length))
+    return notEnoughStarted(rest, majorityOf(rest.length));
+  const quorum = majorityOf(present.length);
   if (!standing.isSeen(id)) {
     // An unreachable member may return in a moment, and the quorum may need it.
     const seen = present.filter(({ memberId }) => standing.isSeen(memberId)).length;
     return seen < quorum ? unhealthy(present, quorum, standing) : null;
   }
-  const needed = quorumOf(voters.length - 1);
+  const needed = majorityOf(voters.length - 1);
   if (connectedOf(voters, standing) - 1 < needed) return unhealthy(rest, needed, standing);
   // A member that is catching up is a voter to etcd, and cannot vote yet.
   return connectedOf(present, standing) < quorum ? unhealthy(present, quorum, standing) : null;
@@ -149,7 +149,7 @@ function refusalOfPromote(id: MemberId, standing: Standing): Refused {
     return refused('notCaughtUp', `${nameOf(member)} does not have enough of the log yet`);
   }
   const voters = votersOf(standing);
-  const quorum = quorumOf(voters.length + 1);
+  const quorum = majorityOf(voters.length + 1);
   if (standing.isStrict && startedOf(voters) + 1 < quorum) return notEnoughStarted(voters, quorum);
   if (member.role !== 'learner') {
     return refused('notLearner', `${nameOf(member)} is not a learner, or gets its vote by itself`);
@@ -197,10 +197,6 @@ function startedOf(members: readonly MemberRecord[]): number {
 
 function connectedOf(members: readonly MemberRecord[], { isConnected }: Standing): number {
   return members.filter(({ memberId }) => isConnected(memberId)).length;
-}
-
-function quorumOf(voters: number): number {
-  return Math.floor(voters / 2) + 1;
 }
 
 function notFound(id: MemberId): Refused {

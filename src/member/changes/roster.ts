@@ -39,21 +39,11 @@ export class Roster {
   get members(): readonly MemberRecord[] {
     const known = this.#parts.known();
     if (known === null) return this.#first;
-    if (this.#listed?.known !== known) this.#listed = { known, members: this.#withComing(known) };
+    if (this.#listed?.known !== known) {
+      const members = withConfigured(known, this.#parts.memberId, this.#first);
+      this.#listed = { known, members: members.sort((a, b) => (a.memberId < b.memberId ? -1 : 1)) };
+    }
     return this.#listed.members;
-  }
-
-  /**
-   * Adds configured members that the state does not know yet. The configuration can be newer than
-   * the state while a member starts or catches up.
-   */
-  #withComing(known: Members): readonly MemberRecord[] {
-    const { removed } = known;
-    const members = withNewerUrls(known, this.#parts.memberId, this.#first);
-    const ids = new Set([...members.map(({ memberId }) => memberId), ...removed]);
-    const coming = this.#first.filter(({ memberId }) => !ids.has(memberId));
-    if (coming.length === 0) return members;
-    return [...members, ...coming].sort((a, b) => (a.memberId < b.memberId ? -1 : 1));
   }
 
   /** The members as reported to others. A new member's log starts with the first voters. */
@@ -112,19 +102,22 @@ export class Roster {
 }
 
 /**
- * A state that does not list the member `self` is older than the list with which it has joined. An
- * address in that state may lead to another cluster, so the list's addresses count.
+ * The state's members, and then the configured ones that it does not know yet. The configuration
+ * can be newer than the state while a member starts or catches up. A state that does not list
+ * `self` is older for certain, and its addresses may lead to another cluster, so they do not count.
  */
-export function withNewerUrls(
+export function withConfigured<T extends Pick<MemberRecord, 'memberId' | 'peerUrls'>>(
   { members, removed }: Members,
   self: MemberId,
-  listed: readonly Pick<MemberRecord, 'memberId' | 'peerUrls'>[],
-): readonly MemberRecord[] {
-  if (removed.includes(self) || members.some(({ memberId }) => memberId === self)) return members;
-  return members.map((member) => {
-    const { peerUrls } = listed.find(({ memberId }) => memberId === member.memberId) ?? member;
+  configured: readonly T[],
+): (MemberRecord | T)[] {
+  const ids = new Set([...members.map(({ memberId }) => memberId), ...removed]);
+  const withNewerUrls = (member: MemberRecord): MemberRecord => {
+    const { peerUrls } = configured.find(({ memberId }) => memberId === member.memberId) ?? member;
     return { ...member, peerUrls };
-  });
+  };
+  const coming = configured.filter(({ memberId }) => !ids.has(memberId));
+  return [...(ids.has(self) ? members : members.map(withNewerUrls)), ...coming];
 }
 
 /** The file MEMBERS omits whom a member replaces. Only a successor can share a voter's address. */

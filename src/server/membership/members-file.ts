@@ -2,7 +2,7 @@ import { crc32 } from 'node:zlib';
 import { type Disk, DiskError, type Log, replaceFile } from '../../io/index.ts';
 import type { Members } from '../../kv/index.ts';
 import { utf8Bytes, utf8String } from '../../lib/index.ts';
-import { type ConfiguredMember, type Membership, withNewerUrls } from '../../member/index.ts';
+import { type ConfiguredMember, type Membership, withConfigured } from '../../member/index.ts';
 import type { Lineage } from '../../transport/index.ts';
 import { readWalOwner } from '../../wal/index.ts';
 import { DISCARD_FILE, MEMBERS_FILE } from '../base/directory-entries.ts';
@@ -162,13 +162,9 @@ export class MembersNote {
   }
 
   follow(known: Members): void {
-    const { removed, firstVoters } = known;
     const { clusterId, memberId, token, members: noted } = this.#options.membership;
-    // The state of a member that has just started may be older than the note.
-    const members = withNewerUrls(known, memberId, noted);
-    const ids = new Set([...members.map((member) => member.memberId), ...removed]);
-    const coming = noted.filter((member) => !ids.has(member.memberId));
-    this.#write({ clusterId, memberId, token, members: [...members, ...coming], firstVoters });
+    const members = withConfigured(known, memberId, noted);
+    this.#write({ clusterId, memberId, token, members, firstVoters: known.firstVoters });
   }
 
   /** Resolves when the last write is done. */

@@ -9,6 +9,7 @@ import {
   maybeSamePlace,
   parseUrl,
   problemOfName,
+  VOTERS_MAX,
 } from '../../member/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import { SERVER_DEFAULTS } from '../settings/derived.ts';
@@ -45,7 +46,6 @@ export interface Settled {
 
 /** The id of a member that the cluster has not added yet. */
 export const UNDECIDED = 0n;
-const MEMBERS_MAX = 9;
 
 /**
  * The membership from the flags, if the member is new or they still describe it. Otherwise the
@@ -166,9 +166,9 @@ function initialMembers(options: ServerOptions, name: string): readonly InitialM
   const own = ownPeerUrls(options);
   const members = options.initialCluster ?? [{ name, peerUrls: own }];
   const option = '--initial-cluster';
-  if (members.length > MEMBERS_MAX) {
+  if (members.length > VOTERS_MAX) {
     throw new ConfigError(
-      `${option}: ${members.length} members, at most ${MEMBERS_MAX} are possible`,
+      `${option}: ${members.length} members, at most ${VOTERS_MAX} are possible`,
     );
   }
   checkMembers(option, members);
