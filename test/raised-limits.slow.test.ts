@@ -1,12 +1,9 @@
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
 import { request } from 'node:http';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import { MemberProcess, ProcessCluster } from '../src/cli/cluster/index.ts';
-import { quorateCommand } from '../src/cli/testing/process.ts';
+import type { MemberProcess } from '../src/cli/cluster/index.ts';
+import { TestCluster } from '../src/cli/testing/cluster.ts';
 import { Clerk } from '../src/client/index.ts';
 import { Caller, type Outcome } from '../src/etcd/testing/caller.ts';
 import * as etcd from '../src/etcd/testing/exchanges.ts';
@@ -27,30 +24,24 @@ interface Peer {
   readonly caller: Caller;
 }
 
-let directory: string;
 /** `plain` has default flags. */
 let leader: Peer;
 let follower: Peer;
+let cluster: TestCluster;
 let plain: Peer;
 let clerk: Clerk;
 
 beforeAll(async () => {
-  directory = mkdtempSync(join(tmpdir(), 'quorate-limits-'));
-  const command = [...quorateCommand(), 'serve'];
   const flags = ['--election-timeout=2000', `--max-log-bytes=${8 * MIB}`];
-  const { members, endpoints } = await ProcessCluster.create({ command, directory, flags });
-  [leader, follower, plain] = [...members.values()].map(({ spec }, at) => {
-    const url = endpoints[at] as string;
-    const own = { ...spec, flags: [...spec.flags, ...(at < 2 ? RAISED : [])] };
-    return {
-      process: new MemberProcess(own, () => {}),
-      url,
-      caller: new Caller(new URL(url).host),
-    };
+  cluster = await TestCluster.create({ flags });
+  const founders = cluster.names.map((name) => `${name}=${cluster.place(name).peerUrl}`);
+  [leader, follower, plain] = [...cluster.ports].map(([name, ports], at) => {
+    const url = cluster.place(name).clientUrl;
+    const own = [`--initial-cluster=${founders}`, ...(at < 2 ? RAISED : [])];
+    return { process: cluster.add(name, ports, own), url, caller: new Caller(new URL(url).host) };
   }) as [Peer, Peer, Peer];
-  await Promise.all(peers().map(({ process }) => process.start()));
+  await cluster.startAll();
   for (const { process } of peers()) {
-    await process.ready();
     await vi.waitUntil(async () => (await process.status()).level === LEVEL_MAX, 30_000);
   }
   await lead(leader);
@@ -60,8 +51,7 @@ beforeAll(async () => {
 afterAll(async () => {
   await clerk?.close();
   for (const { caller } of peers()) caller.close();
-  await Promise.all(peers().map(({ process }) => process.kill()));
-  rmSync(directory, { recursive: true });
+  await cluster.close();
 });
 
 function peers(): Peer[] {

@@ -1,31 +1,27 @@
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { Clerk } from '../client/index.ts';
 import { startServer } from '../server/internal.ts';
-import { findFreePorts, LinkProxy, ProcessCluster } from './cluster/index.ts';
+import { findFreePorts, LinkProxy } from './cluster/index.ts';
 import { EXIT } from './exit.ts';
 import { run } from './program.ts';
+import { TestCluster } from './testing/cluster.ts';
 import { TestHost } from './testing/host.ts';
 import { eventually, type Finished, quorate, quorateCommand } from './testing/process.ts';
 
-let directory: string;
-let cluster: ProcessCluster;
+let cluster: TestCluster;
 let endpoint: string;
 
 beforeAll(async () => {
-  directory = mkdtempSync(join(tmpdir(), 'quorate-commands-'));
-  const command = [...quorateCommand(), 'serve'];
-  cluster = await ProcessCluster.start({ command, directory, members: 1 });
+  cluster = await TestCluster.start({ members: 1 });
   endpoint = cluster.endpoints[0] ?? '';
 });
 
 afterAll(async () => {
   await cluster?.close();
-  rmSync(directory, { recursive: true });
 });
 
 /** Runs a client command against the member of this file, as a process of its own. */
@@ -124,7 +120,7 @@ describe('a command', () => {
   test('runs a transaction from standard input or a file, one paragraph or the other', async () => {
     const script = 'version("txn") = "0"\n\nput txn mine\nget txn\n\nget txn\n';
     expect(await says(['txn'], script)).toBe('SUCCESS\nOK\ntxn\nmine\n');
-    const path = join(directory, 'script');
+    const path = join(cluster.directory, 'script');
     writeFileSync(path, script);
     expect(await says(['txn', '--file', path])).toBe('FAILURE\ntxn\nmine\n');
   });

@@ -2,19 +2,19 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
 import { backupStatus, verifyBackup } from '../../src/backup/index.ts';
 import { marksOf, restored, scratch } from '../../src/backup/testing/rig.ts';
+import { TestCluster } from '../../src/cli/testing/cluster.ts';
 import { eventually, Running } from '../../src/cli/testing/process.ts';
 import { Clerk, changeAccess, changeMembers } from '../../src/client/index.ts';
 import { SEED } from '../../src/io/testing/variables.ts';
 import { Prng } from '../../src/lib/index.ts';
-import { Processes } from '../members/processes.ts';
 
 const FOUNDERS = ['a', 'b', 'c'];
 
 test(`twenty marks restore to their hash after kills of leaders and backups (SEED=${SEED})`, async () => {
-  const [cluster, archive, prng] = [new Processes(), scratch(), new Prng(SEED)];
+  const [cluster, archive, prng] = [TestCluster.empty(), scratch(), new Prng(SEED)];
   onTestFinished(() => cluster.close());
   await cluster.found(...FOUNDERS);
-  const admin = { endpoints: cluster.endpoints, timeoutMs: 30_000 };
+  const admin = { endpoints: cluster.runningEndpoints, timeoutMs: 30_000 };
   const start = () => new Running(['backup', 'run', archive, `--endpoints=${admin.endpoints}`], {});
   const backups = [start()];
   onTestFinished(async () => void (await Promise.all(backups.map((each) => each.end('SIGKILL')))));
@@ -35,7 +35,7 @@ test(`twenty marks restore to their hash after kills of leaders and backups (SEE
     const leader = await leaderOf(cluster);
     await leader.process.kill();
     await archived();
-    await cluster.start(leader);
+    await leader.process.start();
     await backups.shift()?.end('SIGKILL');
     backups.push(start());
     // From here on, two processes write at once.
@@ -64,7 +64,7 @@ test(`twenty marks restore to their hash after kills of leaders and backups (SEE
   expect(await verifyBackup({ archive })).toMatchObject([{ gaps: 0, problems: [] }]);
 });
 
-function leaderOf(cluster: Processes) {
+function leaderOf(cluster: TestCluster) {
   return eventually('a leader', 30_000, async () => {
     for (const place of FOUNDERS.map((name) => cluster.place(name))) {
       if ((await place.process.status()).role === 'leader') return place;

@@ -1,26 +1,22 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { vi } from 'vitest';
-import { findFreePorts, ProcessCluster } from '../../src/cli/cluster/index.ts';
-import { quorateCommand } from '../../src/cli/testing/process.ts';
+import { findFreePorts } from '../../src/cli/cluster/index.ts';
+import { TestCluster } from '../../src/cli/testing/cluster.ts';
 import { fetchMembers } from '../../src/client/index.ts';
 
 export type Mode = 'TCP' | 'gRPC' | 'HTTP';
 
 /** Three member processes behind HAProxy. The address that they advertise leads nowhere. */
 export async function startBalanced(mode: Mode) {
-  const directory = mkdtempSync(join(tmpdir(), 'quorate-balancer-'));
   const [port, closed] = await findFreePorts(2);
-  const cluster = await ProcessCluster.start({
-    command: quorateCommand().concat('serve'),
-    directory,
+  const cluster = await TestCluster.start({
     flags: ['--advertise-client-urls', `http://127.0.0.1:${closed}`],
   });
   const url = `http://127.0.0.1:${port}`;
-  const file = join(directory, 'haproxy.cfg');
+  const file = join(cluster.directory, 'haproxy.cfg');
   writeFileSync(file, configOf(mode, url, cluster.endpoints));
   const env = { PATH: `${process.env['PATH']}:/usr/sbin` };
   const proxy = spawn('haproxy', ['-db', '-q', '-f', file], { env, stdio: 'inherit' });
@@ -28,7 +24,6 @@ export async function startBalanced(mode: Mode) {
   const stop = async (): Promise<void> => {
     proxy.kill('SIGKILL');
     await Promise.all([closing, cluster.close()]);
-    rmSync(directory, { recursive: true });
   };
   try {
     await once(proxy, 'spawn');

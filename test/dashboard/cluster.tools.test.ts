@@ -1,13 +1,12 @@
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Browser } from 'playwright-core';
-import { afterAll, afterEach, beforeAll, expect, inject, onTestFinished, test } from 'vitest';
-import { findFreePorts, MemberProcess, ProcessCluster } from '../../src/cli/cluster/index.ts';
+import { afterAll, afterEach, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { findFreePorts, MemberProcess } from '../../src/cli/cluster/index.ts';
+import { TestCluster } from '../../src/cli/testing/cluster.ts';
 import { Clerk } from '../../src/client/index.ts';
 import { sendReceipt } from '../../src/client/internal.ts';
 import { requireTools } from '../../src/io/testing/tools.ts';
@@ -16,15 +15,12 @@ import { base64, CHROMIUM, launch, sees, Visitor } from './visitor.ts';
 requireTools(CHROMIUM);
 
 /* One visit to three member processes. Each test continues where the last one ended. */
-
-const directory = mkdtempSync(join(tmpdir(), 'quorate-dashboard-'));
-const command = [process.execPath, inject('quorateMain'), 'serve'];
 /** A busy machine can make the disk slow, and the page rightly says so. */
 const WELL = /All is well: 3 members answer, m\d leads|The disk of m\d is (slow|full)|takes only/;
 const CONFIG = (workers: number): string =>
   `{"currency":"EUR","workers":${workers},"account":12345678901234567890}`;
 
-let cluster: ProcessCluster;
+let cluster: TestCluster;
 let browser: Browser;
 let clerk: Clerk;
 let visitor: Visitor;
@@ -34,10 +30,7 @@ let firstRevision: number;
 beforeAll(async () => {
   // The long timeout keeps a busy machine from causing elections.
   const flags = ['--cors', '*', '--election-timeout', '2000', '--founding', 'all'];
-  [cluster, browser] = await Promise.all([
-    ProcessCluster.start({ command, directory, flags }),
-    launch(),
-  ]);
+  [cluster, browser] = await Promise.all([TestCluster.start({ flags }), launch()]);
   clerk = await Clerk.connect({
     endpoints: cluster.endpoints,
     session: 'shop',
@@ -58,7 +51,6 @@ afterAll(async () => {
   await browser?.close();
   await clerk?.close();
   await cluster?.close();
-  rmSync(directory, { recursive: true });
 });
 
 async function leader(): Promise<string> {
@@ -313,8 +305,9 @@ test('a member is replaced with the shown command, and another one is added', as
   const flags = (await visitor.dialog.locator('pre').innerText()).split(/[\s\\]+/).slice(2);
   await visitor.apply('m4 is added');
   await preview('Add member', 'm5', spare);
-  flags.push('--data-dir', join(directory, 'm4'), '--listen-client-urls', client ?? '');
-  const logPath = join(directory, 'm4.log');
+  flags.push('--data-dir', join(cluster.directory, 'm4'), '--listen-client-urls', client ?? '');
+  const logPath = join(cluster.directory, 'm4.log');
+  const { command } = cluster.member('m1').spec;
   const m4 = new MemberProcess({ name: 'm4', command, flags, environment: {}, logPath }, () => {});
   onTestFinished(() => m4.close());
   await m4.start();

@@ -1,20 +1,14 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { expect, inject, onTestFinished, test } from 'vitest';
-import { ProcessCluster } from '../../src/cli/cluster/index.ts';
+import { expect, onTestFinished, test } from 'vitest';
+import { TestCluster } from '../../src/cli/testing/cluster.ts';
 import { requireTools } from '../../src/io/testing/tools.ts';
 import { CHROMIUM, launch, sees, Visitor } from './visitor.ts';
 
 requireTools(CHROMIUM);
 
 test('the page marks the preferred leader, and says why another member leads', async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'quorate-dashboard-'));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
-  const command = [process.execPath, inject('quorateMain'), 'serve'];
   // The long timeout keeps a busy machine from causing elections.
   const flags = ['--election-timeout', '2000', '--founding', 'all', '--preferred-leaders', 'm1'];
-  const cluster = await ProcessCluster.start({ command, directory, flags });
+  const cluster = await TestCluster.start({ flags });
   onTestFinished(() => cluster.close());
   const browser = await launch();
   onTestFinished(() => browser.close());

@@ -1,9 +1,6 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { Etcd3 } from 'etcd3';
-import { afterAll, afterEach, beforeAll, describe, expect, inject, test } from 'vitest';
-import { ProcessCluster } from '../../src/cli/cluster/index.ts';
+import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { TestCluster } from '../../src/cli/testing/cluster.ts';
 import { Relay } from '../../src/io/testing/relay.ts';
 import { requireTools } from '../../src/io/testing/tools.ts';
 import type { Server } from '../../src/server/index.ts';
@@ -99,12 +96,7 @@ test('Go: a client whose session was taken over is told so, and writes nothing',
 });
 
 test('Go: writes of 150 happen once and in order while the leader is killed', async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'quorate-go-cluster-'));
-  opened.push(() => rmSync(directory, { recursive: true }));
-  const cluster = await ProcessCluster.start({
-    command: [process.execPath, inject('quorateMain'), 'serve'],
-    directory,
-  });
+  const cluster = await TestCluster.start();
   opened.push(() => cluster.close());
   const hosts = cluster.endpoints.map((url) => new URL(url).host);
   const leader = (await cluster.leader()) ?? '';

@@ -1,11 +1,9 @@
 import { spawn } from 'node:child_process';
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { readdirSync, readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterAll, beforeAll, expect, inject, test, vi } from 'vitest';
-import { ProcessCluster } from '../../src/cli/cluster/index.ts';
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { TestCluster } from '../../src/cli/testing/cluster.ts';
 import { requireTools } from '../../src/io/testing/tools.ts';
 import { sized } from '../../src/io/testing/variables.ts';
 import { Members } from '../../src/server/testing/members.ts';
@@ -115,10 +113,8 @@ async function load(
 }
 
 async function processes(members: number): Promise<Restartable> {
-  const directory = mkdtempSync(join(tmpdir(), 'quorate-kube-'));
-  const command = [process.execPath, inject('quorateMain'), 'serve'];
   const flags = ['--experimental-watch-progress-notify-interval', `${PROGRESS_MS}ms`];
-  const cluster = await ProcessCluster.start({ command, directory, members, flags });
+  const cluster = await TestCluster.start({ members, flags });
   return {
     endpoints: cluster.endpoints,
     names: [...cluster.members.keys()],
@@ -134,7 +130,6 @@ async function processes(members: number): Promise<Restartable> {
     },
     async close() {
       await cluster.close();
-      rmSync(directory, { recursive: true });
     },
   };
 }

@@ -117,7 +117,7 @@ async function verdict(world: World): Promise<Omit<CampaignReport, 'clerkKills'>
   for (const [key, appends] of appendsByKey(world)) {
     failures.push(...checkExactlyOnce([finals.get(key) ?? ''], appends));
   }
-  await world.cluster.close();
+  await world.cluster.stopAll();
   const evidence = evidenceOf(world.directory, world.members);
   failures.push(...damagesOf(world.directory, world.members));
   const { history } = world.recorder;

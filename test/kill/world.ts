@@ -1,9 +1,10 @@
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { HistoryRecorder } from '../../src/checker/testing/recorder.ts';
-import { ProcessCluster } from '../../src/cli/cluster/index.ts';
+import { TestCluster } from '../../src/cli/testing/cluster.ts';
+import { eventually } from '../../src/cli/testing/process.ts';
 import { Clerk, type WatchEvent } from '../../src/client/index.ts';
 import { Prng } from '../../src/lib/index.ts';
 import { damagesOf } from './evidence.ts';
@@ -38,7 +39,7 @@ export interface WorldOptions {
 
 /** Three member processes and several clerk processes under load, with their full history. */
 export class World {
-  readonly cluster: ProcessCluster;
+  readonly cluster: TestCluster;
   readonly clerks: readonly RemoteClerk[];
   readonly holders: readonly Holder[];
   readonly recorder: HistoryRecorder;
@@ -65,7 +66,7 @@ export class World {
     const { seed, main, environment = () => ({}) } = options;
     const directory = mkdtempSync(join(tmpdir(), 'quorate-kill-'));
     let world: World | null = null;
-    const cluster = await ProcessCluster.create({
+    const cluster = await TestCluster.create({
       command: [process.execPath, main, 'serve'],
       directory,
       flags: ['--snapshot-count', String(SNAPSHOT_COUNT)],
@@ -101,7 +102,7 @@ export class World {
   }
 
   get members(): string[] {
-    return [...this.cluster.members.keys()];
+    return this.cluster.names;
   }
 
   /** Kills members at once and draws the fault into the history. */
@@ -154,14 +155,8 @@ export class World {
 
   /** Waits until all members have applied the same; their state hashes must agree. */
   async agreement(): Promise<void> {
-    await until('equal members', async () => {
-      const statuses = [...(await this.cluster.statuses()).values()];
-      const applied = new Set(statuses.map(({ appliedIndex }) => appliedIndex));
-      if (statuses.length < this.members.length || applied.size > 1) return false;
-      const hashes = new Set(statuses.map(({ stateHash }) => stateHash));
-      if (hashes.size > 1) this.failures.push(`replicas differ: ${[...hashes].join(' ')}`);
-      return true;
-    });
+    const hashes = await this.cluster.stateHashes();
+    if (hashes.length > 1) this.failures.push(`replicas differ: ${hashes.join(' ')}`);
   }
 
   /**
@@ -210,7 +205,6 @@ export class World {
     await Promise.all([...this.clerks, ...this.holders].map((one) => one.kill()));
     for (const name of this.members) this.#doomed.add(name);
     await this.cluster.close();
-    rmSync(this.directory, { recursive: true, force: true });
   }
 
   /** Handles a member's exit, which is a failure unless we caused it. */
@@ -231,9 +225,5 @@ export function sleep(ms: number): Promise<void> {
 
 /** Polls until `look` is true. @throws Error after `RECOVERY_MS_MAX` */
 async function until(what: string, look: () => Promise<boolean> | boolean): Promise<void> {
-  const endMs = performance.now() + RECOVERY_MS_MAX;
-  while (!(await look())) {
-    if (performance.now() > endMs) throw new Error(`not within ${RECOVERY_MS_MAX} ms: ${what}`);
-    await sleep(10);
-  }
+  await eventually(what, RECOVERY_MS_MAX, async () => (await look()) || null);
 }

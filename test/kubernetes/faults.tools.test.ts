@@ -1,7 +1,7 @@
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
+import { type Place, TestCluster } from '../../src/cli/testing/cluster.ts';
 import { eventually, quorate } from '../../src/cli/testing/process.ts';
 import { requireTools } from '../../src/io/testing/tools.ts';
-import { type Place, Processes } from '../members/processes.ts';
 import { type ApiServer, startApiServer } from './api-server.ts';
 import { type Manifest, NAMESPACE, render, SECURE } from './helm.ts';
 import { writeDuring } from './workload.ts';
@@ -10,7 +10,7 @@ requireTools('kube-apiserver');
 
 /* A real Kubernetes API server on three members with default timeouts. Its writers never retry. */
 
-const cluster = new Processes();
+const cluster = TestCluster.empty();
 let places: Place[];
 let api: ApiServer;
 
@@ -18,7 +18,7 @@ beforeAll(async () => {
   const names = ['m1', 'm2', 'm3'];
   await cluster.found(...names);
   places = names.map((name) => cluster.place(name));
-  api = await startApiServer(cluster.endpoints, cluster.root);
+  api = await startApiServer(cluster.runningEndpoints, cluster.directory);
 });
 
 afterEach(({ task }) => {
@@ -49,13 +49,18 @@ async function getsWrites({ clientUrl }: Place): Promise<void> {
 }
 
 async function start(place: Place): Promise<void> {
-  await cluster.start(place);
+  await place.process.start();
   await place.process.ready();
   await getsWrites(place);
 }
 
 async function member(...args: string[]): Promise<void> {
-  const done = await quorate(['member', ...args, '--endpoints', cluster.endpoints.join(',')]);
+  const done = await quorate([
+    'member',
+    ...args,
+    '--endpoints',
+    cluster.runningEndpoints.join(','),
+  ]);
   expect(done.code, done.stderr).toBe(0);
 }
 
@@ -114,7 +119,7 @@ test.for(['follower', 'leader'])(
       const old = places.find((place) => (place === leading) === (role === 'leader')) as Place;
       await Promise.all([old.exited, member('remove', old.name)]);
       // The API server's endpoints are fixed, so the new member takes the old client port.
-      const flags = ['--join', cluster.endpoints.join(','), '--learner'];
+      const flags = ['--join', cluster.runningEndpoints.join(','), '--learner'];
       const port = Number(new URL(old.clientUrl).port);
       const fresh = await cluster.make(`new-${role}`, flags, undefined, port);
       places = places.with(places.indexOf(old), fresh);

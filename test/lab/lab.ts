@@ -1,9 +1,7 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { inject } from 'vitest';
 import type { MemberStatus } from '../../src/api/index.ts';
-import { type LinkProxy, ProcessCluster } from '../../src/cli/cluster/index.ts';
+import type { LinkProxy } from '../../src/cli/cluster/index.ts';
+import { TestCluster } from '../../src/cli/testing/cluster.ts';
+import { eventually } from '../../src/cli/testing/process.ts';
 import { Clerk } from '../../src/client/index.ts';
 import { Prng } from '../../src/lib/index.ts';
 
@@ -15,31 +13,26 @@ const DELAY_MS_MAX = 26;
 
 /** A cluster of real processes behind one proxy per link, as the lab's tests want it. */
 export class Lab {
-  readonly cluster: ProcessCluster;
+  readonly cluster: TestCluster;
   #prng: Prng;
-  readonly #directory: string;
   readonly #clerks: Clerk[] = [];
   readonly #clientLinks: LinkProxy[] = [];
   #unreliable: NodeJS.Timeout | null = null;
 
-  private constructor(cluster: ProcessCluster, directory: string, seed: number) {
+  private constructor(cluster: TestCluster, seed: number) {
     this.cluster = cluster;
     this.#prng = new Prng(seed);
-    this.#directory = directory;
   }
 
   /** `flags`: more flags for every member. */
   static async start(members: number, seed = 1, flags: readonly string[] = []): Promise<Lab> {
-    const directory = mkdtempSync(join(tmpdir(), 'quorate-lab-'));
-    const cluster = await ProcessCluster.start({
-      command: [process.execPath, inject('quorateMain'), 'serve'],
-      directory,
+    const cluster = await TestCluster.start({
       members,
       proxied: true,
       flags,
       environment: { ...process.env, NODE_NO_WARNINGS: '1' },
     });
-    return new Lab(cluster, directory, seed);
+    return new Lab(cluster, seed);
   }
 
   /** Randomness for requests and faults. */
@@ -56,12 +49,7 @@ export class Lab {
   }
 
   get members(): string[] {
-    return [...this.cluster.members.keys()];
-  }
-
-  /** A member's data directory. */
-  dataDirectory(member: string): string {
-    return join(this.#directory, member);
+    return this.cluster.names;
   }
 
   /** A clerk with its own links to some or all members. Leader hints never bypass its proxies. */
@@ -136,33 +124,20 @@ export class Lab {
   }
 
   /** Waits until all members have applied the same index; their state hashes must then agree. */
-  async agreement(): Promise<string> {
-    return this.until(async () => {
-      const statuses = [...(await this.cluster.statuses()).values()];
-      const applied = new Set(statuses.map((status) => status.appliedIndex));
-      if (statuses.length < this.members.length || applied.size > 1) return null;
-      const hashes = [...new Set(statuses.map((status) => status.stateHash))];
-      if (hashes.length > 1) throw new Error(`replicas differ: ${hashes.join(' ')}`);
-      return hashes[0] ?? null;
-    }, 'equal members');
+  async agreement(): Promise<void> {
+    const hashes = await this.cluster.stateHashes();
+    if (hashes.length > 1) throw new Error(`replicas differ: ${hashes.join(' ')}`);
   }
 
   /** Asks again and again until there is an answer. */
-  async until<T>(ask: () => Promise<T | null>, what: string, limitMs = 20_000): Promise<T> {
-    const endMs = performance.now() + limitMs;
-    for (;;) {
-      const answer = await ask();
-      if (answer !== null) return answer;
-      if (performance.now() > endMs) throw new Error(`no ${what} within ${limitMs} ms`);
-      await sleep(20);
-    }
+  until<T>(ask: () => Promise<T | null>, what: string, limitMs = 20_000): Promise<T> {
+    return eventually(what, limitMs, ask);
   }
 
   async close(): Promise<void> {
     this.setUnreliable(false);
     await Promise.all(this.#clerks.map((clerk) => clerk.close()));
     await this.cluster.close();
-    rmSync(this.#directory, { recursive: true, force: true });
   }
 
   #peerLinksFrom(member: string): LinkProxy[] {

@@ -126,7 +126,7 @@ async function stayAway(
 
 /** The generation of a member's state: each snapshot that it installs is a new one. */
 function newestState(member: string): number {
-  const names = readdirSync(join(lab.dataDirectory(member), 'state'));
+  const names = readdirSync(join(lab.cluster.dataDir(member), 'state'));
   const generations = names.filter((name) => name.endsWith('.lmdb')).map(Number.parseFloat);
   return Math.max(...generations);
 }

@@ -151,7 +151,7 @@ async function putLarge(clerk: Clerk, from: number, to: number): Promise<void> {
 
 /** The states on a member's disk: the one in force, and one that is being received. */
 function statesOf(lab: Lab, member: string): number[] {
-  const names = readdirSync(join(lab.dataDirectory(member), 'state'));
+  const names = readdirSync(join(lab.cluster.dataDir(member), 'state'));
   return names.filter((name) => name.endsWith('.lmdb')).map((name) => Number.parseInt(name, 10));
 }
 

@@ -1,13 +1,13 @@
 import { rmSync } from 'node:fs';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { type Place, TestCluster } from '../../src/cli/testing/cluster.ts';
 import { changeMembers } from '../../src/client/index.ts';
-import { type Place, Processes } from './processes.ts';
 
 /* Members that are started as after `etcdctl member add`. */
 
-let cluster: Processes;
+let cluster: TestCluster;
 beforeEach(() => {
-  cluster = new Processes();
+  cluster = TestCluster.empty();
 });
 afterEach(() => cluster.close());
 
@@ -16,7 +16,7 @@ const within = { timeout: 15_000 };
 /** Adds a member by its peer URL alone, as etcd's clients do. */
 async function add({ peerUrl }: Place): Promise<void> {
   const change = { type: 'add', name: '', peerUrls: [peerUrl], isLearner: false } as const;
-  await changeMembers({ endpoints: cluster.endpoints }, { ...change, replaces: null });
+  await changeMembers({ endpoints: cluster.runningEndpoints }, { ...change, replaces: null });
 }
 
 /** Starts a member with this member list. Returns its last line if it exits. */
@@ -26,7 +26,7 @@ async function start(name: string, list: Record<string, string>): Promise<string
   const place = cluster.place(name);
   const port = Number(new URL(place.peerUrl).port);
   const started = await cluster.make(name, flags, port);
-  return await cluster.start(started).then(
+  return await started.process.start().then(
     () => 'serves',
     () => started.process.lastLine(),
   );
@@ -52,12 +52,12 @@ test('a member that was added starts with the list of all, under whatever names'
   await expect.poll(() => cluster.roles(), within).toEqual(['a voter', 'b voter']);
 
   // The member loses its disk, including its votes.
-  await cluster.place('b').process.kill();
-  rmSync(cluster.directory('b'), { recursive: true });
+  await cluster.kill('b');
+  rmSync(cluster.dataDir('b'), { recursive: true });
   expect(await start('b', list)).toMatch(
     /^error: --initial-cluster-state existing: 'b' has run in this cluster, and its data dir/,
   );
-  await cluster.place('a').process.kill();
+  await cluster.kill('a');
   expect(await start('b', list)).toMatch(
     /^error: --initial-cluster-state existing: no other member returned the member list: http/,
   );

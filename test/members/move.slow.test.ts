@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { TestCluster } from '../../src/cli/testing/cluster.ts';
 import { Clerk, changeMembers } from '../../src/client/index.ts';
 import { sized } from '../../src/io/testing/variables.ts';
 import { Load } from './load.ts';
-import { Processes } from './processes.ts';
 
 /** Members that are killed and replaced; `QUORATE_TEST_SCALE=full`: many. */
 const REPLACED = sized({ quick: 4, full: 10, exhaustive: 20 });
@@ -10,9 +10,9 @@ const REPLACED = sized({ quick: 4, full: 10, exhaustive: 20 });
 /** No writer may wait longer, milliseconds. */
 const PAUSE_MAX_MS = 500;
 
-let cluster: Processes;
+let cluster: TestCluster;
 beforeEach(() => {
-  cluster = new Processes();
+  cluster = TestCluster.empty();
 });
 afterEach(() => cluster.close());
 
@@ -26,7 +26,7 @@ async function remove(name: string): Promise<void> {
   const memberId = await cluster.idOf(name);
   const { exited } = cluster.place(name);
   const change = { type: 'remove', memberId } as const;
-  const endpoints = cluster.endpoints;
+  const endpoints = cluster.runningEndpoints;
   await expect
     .poll(() => changeMembers({ endpoints }, change).then(() => 'removed', String), within)
     .toBe('removed');
@@ -35,7 +35,7 @@ async function remove(name: string): Promise<void> {
 
 test('a cluster moves to other machines under load: no write is lost, and none waits', async () => {
   await cluster.found('a', 'b', 'c');
-  const load = new Load(cluster.endpoints);
+  const load = new Load(cluster.runningEndpoints);
   await cluster.join('d');
   await cluster.join('e');
   await expect.poll(voters, within).toHaveLength(5);
@@ -53,7 +53,7 @@ test('a cluster moves to other machines under load: no write is lost, and none w
   expect(unknown).toEqual([]);
   expect(writes).toBeGreaterThan(100);
   expect(pauseMs - lateMs, `${slowest}\n${cluster.timeline()}\n`).toBeLessThan(PAUSE_MAX_MS);
-  const clerk = await Clerk.connect({ endpoints: cluster.endpoints });
+  const clerk = await Clerk.connect({ endpoints: cluster.runningEndpoints });
   const { entries } = await clerk.range({ prefix: '' });
   await clerk.close();
   const keys = new Set(entries.map(({ key }) => key));
@@ -64,14 +64,14 @@ test(
   'dead members are replaced one after the other, leaders too, and no write is lost',
   async () => {
     await cluster.found('m0', 'm1', 'm2');
-    const clerk = await Clerk.connect({ endpoints: cluster.endpoints });
+    const clerk = await Clerk.connect({ endpoints: cluster.runningEndpoints });
     let isOver = false;
     let written = 0;
     const writing = (async () => {
       while (!isOver) await clerk.append('log', `${written++},`);
     })();
     for (let at = 0; at < REPLACED; at++) {
-      await cluster.place(`m${at}`).process.kill();
+      await cluster.kill(`m${at}`);
       await cluster.join(`m${at + 3}`, '--replace', `m${at}`);
       const expected = [1, 2, 3].map((next) => `m${at + next} voter`).sort();
       await expect.poll(() => cluster.roles(), within).toEqual(expected);

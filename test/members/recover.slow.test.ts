@@ -1,25 +1,25 @@
 import { readdirSync } from 'node:fs';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { type Place, TestCluster } from '../../src/cli/testing/cluster.ts';
 import { eventually, quorate } from '../../src/cli/testing/process.ts';
 import { Clerk } from '../../src/client/index.ts';
-import { type Place, Processes } from './processes.ts';
 
-let cluster: Processes;
+let cluster: TestCluster;
 beforeEach(() => {
-  cluster = new Processes();
+  cluster = TestCluster.empty();
 });
 afterEach(() => cluster.close());
 
 const within = { timeout: 15_000 };
 
 async function write(keys: readonly string[]): Promise<void> {
-  const clerk = await Clerk.connect({ endpoints: cluster.endpoints });
+  const clerk = await Clerk.connect({ endpoints: cluster.runningEndpoints });
   await Promise.all(keys.map((key) => clerk.put(key, key)));
   await clerk.close();
 }
 
 async function read(key: string): Promise<string | null> {
-  const clerk = await Clerk.connect({ endpoints: cluster.endpoints });
+  const clerk = await Clerk.connect({ endpoints: cluster.runningEndpoints });
   const value = await clerk.get(key);
   await clerk.close();
   return value;
@@ -34,19 +34,19 @@ function forced(name: string): Promise<Place> {
 test('one survivor of three goes on with all it had, and others join it', async () => {
   await cluster.found('a', 'b', 'c');
   await write(Array.from({ length: 50 }, (_, at) => `key ${at}`));
-  const running = await quorate(['recover', '--data-dir', cluster.directory('a'), '--yes']);
+  const running = await quorate(['recover', '--data-dir', cluster.dataDir('a'), '--yes']);
   expect(running.code).toBe(1);
   expect(running.stdout.toString()).toContain('): runs; revision 51');
-  await cluster.place('a').process.kill();
+  await cluster.kill('a');
   const recover = (...flags: string[]) =>
-    quorate(['recover', '--data-dir', cluster.directory('a'), '--timeout', '1s', ...flags]);
+    quorate(['recover', '--data-dir', cluster.dataDir('a'), '--timeout', '1s', ...flags]);
   await write(['key 49']);
   const beside = await recover('--yes');
   expect([beside.code, beside.stdout.toString()]).toEqual([
     1,
     expect.stringContaining('would go on with other data: b, c'),
   ]);
-  for (const name of ['b', 'c']) await cluster.place(name).process.kill();
+  for (const name of ['b', 'c']) await cluster.kill(name);
 
   const asked = await recover();
   expect([asked.code, asked.stderr]).toEqual([2, expect.stringContaining('--yes: is needed')]);
@@ -56,7 +56,7 @@ test('one survivor of three goes on with all it had, and others join it', async 
 
   const startedMs = performance.now();
   const a = cluster.place('a');
-  await cluster.start(a);
+  await a.process.start();
   await write(['after']);
   expect(performance.now() - startedMs).toBeLessThan(10_000);
   expect(await cluster.roles()).toEqual(['a voter']);
@@ -65,7 +65,7 @@ test('one survivor of three goes on with all it had, and others join it', async 
   expect(await read('key 49')).toBe('key 49');
 
   const b = cluster.place('b');
-  await cluster.start(b);
+  await b.process.start();
   await eventually('b is refused', 15_000, () =>
     cluster.lines('b').some((line) => line.startsWith('error another life of this cluster'))
       ? true
@@ -78,16 +78,16 @@ test('one survivor of three goes on with all it had, and others join it', async 
 test('serve --force-new-cluster does the same, and nothing more at the next start', async () => {
   await cluster.found('a', 'b', 'c');
   await write(['before']);
-  for (const name of ['a', 'b', 'c']) await cluster.place(name).process.kill();
+  for (const name of ['a', 'b', 'c']) await cluster.kill(name);
   const c = await forced('c');
-  await cluster.start(c);
+  await c.process.start();
   await write(['after']);
   expect(await cluster.roles()).toEqual(['c voter']);
   expect(await read('before')).toBe('before');
   expect((await c.process.status()).revision).toBeGreaterThan(1e12);
   const { life } = await c.process.status();
   await c.process.kill();
-  await cluster.start(c);
+  await c.process.start();
   expect(await read('after')).toBe('after');
   expect((await c.process.status()).life).toBe(life);
   const told = cluster.lines('c').filter((line) => line.includes('--force-new-cluster'));
@@ -99,8 +99,8 @@ test('serve --force-new-cluster does the same, and nothing more at the next star
   await cluster.join('d');
   await expect.poll(() => cluster.roles(), within).toEqual(['c voter', 'd voter']);
   // No peer answers, so only the directory can tell that the flag is spent.
-  for (const name of ['c', 'd']) await cluster.place(name).process.kill();
-  await Promise.all([cluster.start(c), cluster.start(cluster.place('d'))]);
+  for (const name of ['c', 'd']) await cluster.kill(name);
+  await Promise.all([c.process.start(), cluster.restart('d')]);
   await expect.poll(() => cluster.roles(), within).toEqual(['c voter', 'd voter']);
   expect((await c.process.status()).life).toBe(life);
 }, 60_000);
@@ -109,8 +109,8 @@ test('--force-new-cluster is also spent by a start with an empty directory', asy
   await cluster.found('a');
   const b = await cluster.join('b', '--force-new-cluster');
   await expect.poll(() => cluster.roles(), within).toEqual(['a voter', 'b voter']);
-  for (const name of ['a', 'b']) await cluster.place(name).process.kill();
-  await cluster.start(b);
+  for (const name of ['a', 'b']) await cluster.kill(name);
+  await b.process.start();
   expect(cluster.lines('b')).toContainEqual(expect.stringContaining('new-cluster: ignored, '));
   expect(cluster.lines('b')).not.toContainEqual(expect.stringContaining('of its own now'));
 }, 60_000);
@@ -118,15 +118,15 @@ test('--force-new-cluster is also spent by a start with an empty directory', asy
 test('--force-new-cluster is refused while a majority answers, and is not spent', async () => {
   await cluster.found('a', 'b', 'c');
   await write(['before']);
-  await cluster.place('c').process.kill();
+  await cluster.kill('c');
   const c = await forced('c');
-  await expect(cluster.start(c)).rejects.toThrow();
+  await expect(c.process.start()).rejects.toThrow();
   expect(cluster.lines('c').at(-1)).toMatch(/--force-new-cluster: refused, because a majority/);
   // With its own vote, the member completes a majority.
-  await cluster.place('a').process.kill();
-  await expect(cluster.start(c)).rejects.toThrow('refused, because a majority');
-  await cluster.place('b').process.kill();
-  await cluster.start(c);
+  await cluster.kill('a');
+  await expect(c.process.start()).rejects.toThrow('refused, because a majority');
+  await cluster.kill('b');
+  await c.process.start();
   expect(await cluster.roles()).toEqual(['c voter']);
-  expect(readdirSync(cluster.directory('c')).join()).toContain('before-repair-');
+  expect(readdirSync(cluster.dataDir('c')).join()).toContain('before-repair-');
 }, 60_000);

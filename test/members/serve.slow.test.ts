@@ -2,15 +2,15 @@ import { once } from 'node:events';
 import { existsSync, rmSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
+import { TestCluster } from '../../src/cli/testing/cluster.ts';
 import { eventually, quorate } from '../../src/cli/testing/process.ts';
 import { changeMembers } from '../../src/client/index.ts';
 import { sized } from '../../src/io/testing/variables.ts';
 import { type ServerOptions, startServer } from '../../src/server/index.ts';
-import { Processes } from './processes.ts';
 
-let cluster: Processes;
+let cluster: TestCluster;
 beforeEach(() => {
-  cluster = new Processes();
+  cluster = TestCluster.empty();
 });
 afterEach(() => cluster.close());
 
@@ -19,7 +19,7 @@ const REMOVED = /^warn 'c' was removed from the cluster and cannot come back wit
 
 async function remove(name: string): Promise<void> {
   const memberId = await cluster.idOf(name);
-  await changeMembers({ endpoints: cluster.endpoints }, { type: 'remove', memberId });
+  await changeMembers({ endpoints: cluster.runningEndpoints }, { type: 'remove', memberId });
 }
 
 test('serve --join adds a member, tells how far it is, and goes on at the next start', async () => {
@@ -37,7 +37,7 @@ test('serve --join adds a member, tells how far it is, and goes on at the next s
     ]);
   const memberId = await cluster.idOf('b');
   await b.process.kill();
-  await cluster.start(b);
+  await b.process.start();
   await b.process.ready();
   expect((await b.process.status()).memberId).toBe(memberId);
   expect(told().filter((line) => line.includes('asking'))).toHaveLength(1);
@@ -59,7 +59,7 @@ test('a new member that is killed on its way in goes on at the next start', asyn
     );
     await place.process.kill();
     await started;
-    await cluster.start(place);
+    await place.process.start();
     await expect.poll(() => cluster.roles(), within).toContain(`${place.name} voter`);
   }
   expect(await cluster.roles()).toHaveLength(1 + moments.length);
@@ -70,10 +70,10 @@ test('a member that has lost its disk is replaced at its old address, under its 
   const before = await cluster.idOf('c');
   const { process: old, peerUrl } = cluster.place('c');
   await old.kill();
-  rmSync(cluster.directory('c'), { recursive: true });
-  const flags = ['--join', cluster.endpoints.join(','), '--replace', 'c'];
+  rmSync(cluster.dataDir('c'), { recursive: true });
+  const flags = ['--join', cluster.runningEndpoints.join(','), '--replace', 'c'];
   const c = await cluster.make('c', flags, Number(new URL(peerUrl).port));
-  await cluster.start(c);
+  await c.process.start();
   await expect.poll(() => cluster.roles(), within).toEqual(['a voter', 'b voter', 'c voter']);
   expect(await cluster.idOf('c')).not.toBe(before);
 });
@@ -83,15 +83,15 @@ test('a replacement as by kubeadm, with a learner at the same address, logs no e
   await cluster.found('a', 'b', 'c');
   const { process: old, peerUrl } = cluster.place('c');
   await old.kill();
-  await eventually('a leader', 15_000, () => cluster.members().catch(() => null));
+  await eventually('a leader', 15_000, () => cluster.roles().catch(() => null));
   const peers = ['a', 'b'].map((name) => `${name}=${cluster.place(name).peerUrl}`);
   const flags = ['--initial-cluster-state', 'existing'];
   flags.push('--initial-cluster', [...peers, `d=${peerUrl}`].join(','));
   const d = await cluster.make('d', flags, Number(new URL(peerUrl).port));
   await remove('c');
   const change = { type: 'add', name: '', peerUrls: [peerUrl], isLearner: true } as const;
-  await changeMembers({ endpoints: cluster.endpoints }, { ...change, replaces: null });
-  await cluster.start(d);
+  await changeMembers({ endpoints: cluster.runningEndpoints }, { ...change, replaces: null });
+  await d.process.start();
   await expect.poll(() => cluster.roles(), within).toEqual(['a voter', 'b voter', 'd learner']);
   const lines = ['a', 'b', 'd'].flatMap((name) => cluster.lines(name));
   expect(lines.filter((line) => line.startsWith('error'))).toEqual([]);
@@ -110,7 +110,7 @@ test('a member that cannot be added gets one line, and nothing changes', async (
   await cluster.found('a');
   const a = cluster.place('a');
   const spare = await cluster.make('spare', []);
-  const dataDir = cluster.directory('x');
+  const dataDir = cluster.dataDir('x');
   const refused = async (options: ServerOptions): Promise<string> => {
     const own = { listenClientUrls: ['http://127.0.0.1:0'], listenPeerUrls: [spare.peerUrl] };
     const given = { name: 'x', dataDir, ...own, join: [a.clientUrl], ...options };
@@ -140,7 +140,8 @@ test('a member that cannot be added gets one line, and nothing changes', async (
 
 test('a member that joins behind a slow change asks again', async () => {
   const timing = ['--request-timeout', '500ms', '--election-timeout', '10000'];
-  await cluster.start(await cluster.make('a', [...timing, '--strict-reconfig-check=true']));
+  await cluster.make('a', [...timing, '--strict-reconfig-check=true']);
+  await cluster.restart('a');
   await cluster.join('b', ...timing);
   await expect.poll(() => cluster.roles(), within).toEqual(['a voter', 'b voter']);
   // The leader tries this address until the test closes the connection.
@@ -182,7 +183,7 @@ test('a member that was removed while it was down hears of it, with its data or 
   await c.process.kill();
   await remove('c');
   for (const isEmpty of [false, true]) {
-    if (isEmpty) rmSync(cluster.directory('c'), { recursive: true });
+    if (isEmpty) rmSync(cluster.dataDir('c'), { recursive: true });
     const { exited } = c;
     await c.process.start().catch(() => {});
     expect(await exited).toEqual({ code: 0, signal: null });

@@ -1,10 +1,9 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { ProcessCluster } from '../../src/cli/cluster/index.ts';
-import { quorate, quorateCommand } from '../../src/cli/testing/process.ts';
+import { TestCluster } from '../../src/cli/testing/cluster.ts';
+import { quorate } from '../../src/cli/testing/process.ts';
 import type { Clerk, Fetch } from '../../src/client/index.ts';
 import { requireTools } from '../../src/io/testing/tools.ts';
 import { SEED, sized } from '../../src/io/testing/variables.ts';
@@ -24,12 +23,9 @@ const KEYS = 10;
 
 /** Answers get lost before nginx, which repeats the POST, and after it, where the clerk does. */
 async function startWorld(lostShare: number) {
-  const directory = mkdtempSync(join(tmpdir(), 'quorate-nginx-'));
-  const command = quorateCommand().concat('serve');
-  const cluster = await ProcessCluster.start({ command, directory });
+  const cluster = await TestCluster.start();
   onTestFinished(async () => {
     await cluster.close();
-    rmSync(directory, { recursive: true });
   });
   await enableLogins(cluster.endpoints);
   const random = new Prng(SEED);
@@ -43,7 +39,7 @@ async function startWorld(lostShare: number) {
   };
   const store = { url: nginx.url, store: 'quorate', fetch } as const;
   const clerk = (await connect(store, { auth: ANN, requestTimeoutMs: 60_000 })).within('ann/');
-  return { directory, cluster, nginx, clerk };
+  return { cluster, nginx, clerk };
 }
 
 const appendOf = (at: number) => ({ type: 'append', key: `k${at % KEYS}`, value: `${at},` });
@@ -60,7 +56,7 @@ async function watchAll(clerk: Clerk): Promise<number[]> {
 }
 
 test(`SEED=${SEED}: ${APPENDS} appends run once and in order through losses and kills`, async () => {
-  const { directory, cluster, nginx, clerk } = await startWorld(0.1);
+  const { cluster, nginx, clerk } = await startWorld(0.1);
   const history: object[] = [{ quorateHistory: 1, unit: 'us' }];
   const nowUs = (): number => Math.round(performance.now() * 1_000);
   const record = async (caller: number, op: object, call: () => Promise<object>) => {
@@ -100,7 +96,7 @@ test(`SEED=${SEED}: ${APPENDS} appends run once and in order through losses and 
     expect(await clerk.get(`k${key}`)).toBe(values.join(''));
   }
   expect(nginx.log().filter((line) => line.endsWith('502, 200')).length).toBeGreaterThan(10);
-  const file = join(directory, 'history.jsonl');
+  const file = join(cluster.directory, 'history.jsonl');
   writeFileSync(file, history.map((line) => `${JSON.stringify(line)}\n`).join(''));
   expect(String((await quorate(['check', file])).stdout)).toMatch(/^OK/m);
 });

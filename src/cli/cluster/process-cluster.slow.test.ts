@@ -1,23 +1,17 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { Clerk, KvError } from '../../client/index.ts';
-import { eventually, quorateCommand } from '../testing/process.ts';
-import { ProcessCluster } from './process-cluster.ts';
+import { TestCluster } from '../testing/cluster.ts';
+import { eventually } from '../testing/process.ts';
 
-let directory: string;
-let cluster: ProcessCluster;
+let cluster: TestCluster;
 
 beforeAll(async () => {
-  directory = mkdtempSync(join(tmpdir(), 'quorate-cluster-'));
-  const command = [...quorateCommand(), 'serve'];
-  cluster = await ProcessCluster.start({ command, directory, proxied: true });
+  cluster = await TestCluster.start({ proxied: true });
 });
 
 afterAll(async () => {
   await cluster?.close();
-  rmSync(directory, { recursive: true });
 });
 
 /** Waits until all running members agree on a leader other than `former`. */
@@ -107,9 +101,9 @@ describe('a cluster of processes', () => {
 test('a member that cannot start says why, with its own last line', async () => {
   const name = [...cluster.members.keys()][0] ?? '';
   const { spec } = cluster.member(name);
-  const flags = ['--data-dir', join(directory, 'other'), '--name', 'a=b'];
+  const flags = ['--data-dir', join(cluster.directory, 'other'), '--name', 'a=b'];
   const other = new (await import('./member-process.ts')).MemberProcess(
-    { ...spec, flags, logPath: join(directory, 'other.log') },
+    { ...spec, flags, logPath: join(cluster.directory, 'other.log') },
     () => {},
   );
   await expect(other.start()).rejects.toThrow(/ended \(exit code 2\): error: --name: 'a=b'/);

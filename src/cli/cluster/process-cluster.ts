@@ -37,54 +37,83 @@ function withoutMembers(environment: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
 
 /** A cluster of real processes that the caller controls. */
 export class ProcessCluster {
-  /** Members by name, in order. */
-  readonly members: ReadonlyMap<string, MemberProcess>;
-  readonly ports: ReadonlyMap<string, MemberPorts>;
-  readonly #links: Links | null;
+  readonly directory: string;
+  readonly #options: ProcessClusterOptions;
+  readonly #members = new Map<string, MemberProcess>();
+  readonly #ports = new Map<string, MemberPorts>();
+  #links: Links | null = null;
 
-  private constructor(
-    members: ReadonlyMap<string, MemberProcess>,
-    ports: ReadonlyMap<string, MemberPorts>,
-    links: Links | null,
-  ) {
-    this.members = members;
-    this.ports = ports;
-    this.#links = links;
+  protected constructor(options: ProcessClusterOptions) {
+    this.#options = options;
+    this.directory = options.directory;
   }
 
   /** Makes the cluster without starting it: no process runs yet. */
-  static async create(options: ProcessClusterOptions): Promise<ProcessCluster> {
-    const count = options.members ?? 3;
-    const names = Array.from({ length: count }, (_, at) => `m${at + 1}`);
-    const picked = options.ports ?? pairUp(await findFreePorts(2 * count));
-    if (picked.length !== count) throw new Error(`${count} members need ${count} pairs of ports`);
-    const ports = new Map(names.map((name, at) => [name, picked[at] as MemberPorts]));
-    const links = options.proxied === true ? await Links.open(ports) : null;
-    mkdirSync(options.directory, { recursive: true, mode: 0o700 });
-    const members = new Map<string, MemberProcess>();
-    for (const name of names) {
-      const spec = {
-        name,
-        command: options.command,
-        flags: [...(await flagsOf(name, { options, ports, links })), ...(options.flags ?? [])],
-        environment: withoutMembers(options.environment ?? process.env),
-        logPath: join(options.directory, `${name}.log`),
-      };
-      members.set(name, new MemberProcess(spec, (exit) => options.onExit?.(name, exit)));
-    }
-    return new ProcessCluster(members, ports, links);
+  static create(options: ProcessClusterOptions): Promise<ProcessCluster> {
+    return new ProcessCluster(options).addFounders();
   }
 
   /** Makes and starts a cluster; resolves when every member knows a leader. */
   static async start(options: ProcessClusterOptions): Promise<ProcessCluster> {
-    const cluster = await ProcessCluster.create(options);
+    return await (await ProcessCluster.create(options)).startOrClose();
+  }
+
+  protected async addFounders(
+    names = Array.from({ length: this.#options.members ?? 3 }, (_, at) => `m${at + 1}`),
+  ): Promise<this> {
+    const count = names.length;
+    const picked = this.#options.ports ?? pairUp(await findFreePorts(2 * count));
+    if (picked.length !== count) throw new Error(`${count} members need ${count} pairs of ports`);
+    const ports = new Map(names.map((name, at) => [name, picked[at] as MemberPorts]));
+    if (this.#options.proxied === true) this.#links = await Links.open(ports);
+    for (const [name, own] of ports) this.add(name, own, founderFlags(name, ports, this.#links));
+    return this;
+  }
+
+  protected async startOrClose(): Promise<this> {
     try {
-      await cluster.startAll();
+      await this.startAll();
     } catch (error) {
-      await cluster.close();
+      await this.close();
       throw error;
     }
-    return cluster;
+    return this;
+  }
+
+  /** Prepares a member without links. It replaces a stopped one of that name, and gets its data. */
+  add(name: string, ports: MemberPorts, flags: readonly string[]): MemberProcess {
+    const { command, environment = process.env, flags: shared = [], onExit } = this.#options;
+    mkdirSync(this.directory, { recursive: true, mode: 0o700 });
+    const spec = {
+      name,
+      command,
+      flags: [
+        ...['--name', name, '--data-dir', this.dataDir(name)],
+        ...['--listen-client-urls', `http://${HOST}:${ports.client}`],
+        ...['--listen-peer-urls', `http://${HOST}:${ports.peer}`],
+        ...shared,
+        ...flags,
+      ],
+      environment: withoutMembers(environment),
+      logPath: join(this.directory, `${name}.log`),
+    };
+    const member = new MemberProcess(spec, (exit) => onExit?.(name, exit));
+    this.#members.set(name, member);
+    this.#ports.set(name, ports);
+    return member;
+  }
+
+  /** Members by name, in order. */
+  get members(): ReadonlyMap<string, MemberProcess> {
+    return this.#members;
+  }
+
+  get ports(): ReadonlyMap<string, MemberPorts> {
+    return this.#ports;
+  }
+
+  dataDir(name: string): string {
+    return join(this.directory, name);
   }
 
   /** Starts all members; resolves when each knows a leader. */
@@ -150,9 +179,13 @@ export class ProcessCluster {
     await this.member(name).start();
   }
 
+  async stopAll(): Promise<void> {
+    await Promise.all([...this.members.values()].map((member) => member.close()));
+  }
+
   /** Stops all members, then the links. Safe to call twice. */
   async close(): Promise<void> {
-    await Promise.all([...this.members.values()].map((member) => member.close()));
+    await this.stopAll();
     await this.#links?.close();
   }
 
@@ -161,23 +194,14 @@ export class ProcessCluster {
   }
 }
 
-async function flagsOf(
+function founderFlags(
   name: string,
-  cluster: {
-    options: ProcessClusterOptions;
-    ports: ReadonlyMap<string, MemberPorts>;
-    links: Links | null;
-  },
-): Promise<string[]> {
-  const { options, ports, links } = cluster;
-  const own = ports.get(name) as MemberPorts;
+  ports: ReadonlyMap<string, MemberPorts>,
+  links: Links | null,
+): string[] {
   const initialCluster = [...ports].map(([member, { peer }]) => `${member}=http://${HOST}:${peer}`);
   const flags = [
-    ...['--name', name],
-    ...['--data-dir', join(options.directory, name)],
-    ...['--listen-client-urls', `http://${HOST}:${own.client}`],
-    ...['--listen-peer-urls', `http://${HOST}:${own.peer}`],
-    ...['--initial-advertise-peer-urls', `http://${HOST}:${own.peer}`],
+    ...['--initial-advertise-peer-urls', `http://${HOST}:${ports.get(name)?.peer}`],
     ...['--initial-cluster', initialCluster.join(',')],
   ];
   if (links === null) return flags;

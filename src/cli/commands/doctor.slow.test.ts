@@ -1,28 +1,18 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { afterEach, describe, expect, test } from 'vitest';
 import { Clerk } from '../../client/index.ts';
 import type { Problem } from '../../doctor/index.ts';
-import { ProcessCluster } from '../cluster/index.ts';
 import { EXIT } from '../exit.ts';
-import { eventually, quorate, quorateCommand } from '../testing/process.ts';
+import { TestCluster } from '../testing/cluster.ts';
+import { eventually, quorate } from '../testing/process.ts';
 
-let directory: string;
-let cluster: ProcessCluster;
-
-beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), 'quorate-doctor-'));
-});
+let cluster: TestCluster;
 
 afterEach(async () => {
   await cluster.close();
-  rmSync(directory, { recursive: true });
 });
 
 async function start(flags: readonly string[] = []): Promise<void> {
-  const command = [...quorateCommand(), 'serve'];
-  cluster = await ProcessCluster.start({ command, directory, flags });
+  cluster = await TestCluster.start({ flags });
 }
 
 interface Report {

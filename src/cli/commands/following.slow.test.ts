@@ -1,24 +1,18 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
-import { ProcessCluster } from '../cluster/index.ts';
 import { EXIT } from '../exit.ts';
 import { run } from '../program.ts';
+import { TestCluster } from '../testing/cluster.ts';
 import { TestHost } from '../testing/host.ts';
-import { eventually, quorate, quorateCommand, Running } from '../testing/process.ts';
+import { eventually, quorate, Running } from '../testing/process.ts';
 
 /* Long-running commands and leases, as real processes against one member. */
 
-let directory: string;
-let cluster: ProcessCluster;
+let cluster: TestCluster;
 let endpoint: string;
 const running: Running[] = [];
 
 beforeAll(async () => {
-  directory = mkdtempSync(join(tmpdir(), 'quorate-following-'));
-  const command = [...quorateCommand(), 'serve'];
-  cluster = await ProcessCluster.start({ command, directory, members: 1 });
+  cluster = await TestCluster.start({ members: 1 });
   endpoint = cluster.endpoints[0] ?? '';
 });
 
@@ -28,7 +22,6 @@ afterEach(async () => {
 
 afterAll(async () => {
   await cluster?.close();
-  rmSync(directory, { recursive: true });
 });
 
 /** Runs a command that ends by itself, in this process. */

@@ -1,9 +1,6 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { ProcessCluster } from '../../cli/cluster/index.ts';
-import { eventually, quorateCommand } from '../../cli/testing/process.ts';
+import { TestCluster } from '../../cli/testing/cluster.ts';
+import { eventually } from '../../cli/testing/process.ts';
 import { Clerk } from '../clerk.ts';
 
 /* Watches, locks and leases on three real members, whose leader is killed in between. */
@@ -11,18 +8,14 @@ import { Clerk } from '../clerk.ts';
 /** Elections take their time where many tests share two cores. */
 const TIMEOUT_MS = 60_000;
 
-let directory: string;
-let cluster: ProcessCluster;
+let cluster: TestCluster;
 
 beforeAll(async () => {
-  directory = mkdtempSync(join(tmpdir(), 'quorate-failover-'));
-  const command = [...quorateCommand(), 'serve'];
-  cluster = await ProcessCluster.start({ command, directory, members: 3 });
+  cluster = await TestCluster.start();
 });
 
 afterAll(async () => {
   await cluster?.close();
-  rmSync(directory, { recursive: true });
 });
 
 function connect(): Promise<Clerk> {
