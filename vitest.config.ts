@@ -1,6 +1,6 @@
 import { availableParallelism, totalmem } from 'node:os';
 import { fileURLToPath } from 'node:url';
-import { defineConfig } from 'vitest/config';
+import { defineConfig, type Plugin } from 'vitest/config';
 import { parseCLI } from 'vitest/node';
 import { plainExports } from './test/runner/plain-exports.ts';
 import { progress } from './test/runner/progress.ts';
@@ -86,8 +86,18 @@ const QUICK_FLAGS = ['--no-turbo-inlining', '--min-semi-space-size=32', '--max-s
 
 const SEEDED_FAST_CHECK = fileURLToPath(new URL('test/fast-check.ts', import.meta.url));
 
+/** Under test, the module that reads the charts' scripts finds them in the tests' build. */
+const BUILT_CHART = new URL('node_modules/.cache/quorate-test/dist/checker/page/', import.meta.url);
+const builtCharts: Plugin = {
+  name: 'built-charts',
+  transform: (code, id) =>
+    id.endsWith('/src/checker/page/chart.ts')
+      ? { code: code.replace('import.meta.url', JSON.stringify(BUILT_CHART)), map: null }
+      : null,
+};
+
 export default defineConfig({
-  plugins: [plainExports],
+  plugins: [plainExports, builtCharts],
   resolve: { alias: [{ find: /^fast-check$/, replacement: SEEDED_FAST_CHECK }] },
   test: {
     // Compiles src once: whole-process tests start the compiled command.

@@ -23,6 +23,7 @@ export type { Call, History, KvOperation, Operation, Result } from './history.ts
 export { JUDGE_BOUNDS, judge } from './judge.ts';
 export { checkLinearizable } from './linearizable.ts';
 export { chartPage, markup, zoomButtons } from './page/chart.ts';
+export type { Bar, Lane, RunData } from './page/data.ts';
 export { historyPage } from './page/page.ts';
 export { HistoryReader } from './reader.ts';
 export { carriesRevisions } from './revisions.ts';

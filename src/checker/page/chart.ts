@@ -1,4 +1,4 @@
-import { CHART_SCRIPT } from './chart-script.ts';
+import { readFileSync } from 'node:fs';
 import { STYLE } from './style.ts';
 
 /** Bars in lanes, along an axis of time. */
@@ -14,12 +14,13 @@ export interface Chart {
   readonly style?: string;
   /** The script's `data`. The axis goes up to its `end`. */
   readonly data: object;
-  /** Defines `lanes`, `drawBars` and `timeText`, sets `height`, and calls `draw`. */
-  readonly script: string;
+  /** A file of `web/charts`, which `scripts/build-page.js` bundles. */
+  readonly script: 'history' | 'run';
 }
 
 /** A self-contained HTML page. */
 export function chartPage(chart: Chart): string {
+  const script = readFileSync(new URL(`scripts/${chart.script}.js`, import.meta.url), 'utf8');
   return `<!doctype html>
 <html lang="en">
 <head>
@@ -36,7 +37,7 @@ export function chartPage(chart: Chart): string {
 <div id="chart"><div id="names"></div></div>
 <div id="tip" role="tooltip"></div>
 <script id="data" type="application/json">${scriptJson(chart.data)}</script>
-<script>${CHART_SCRIPT}${chart.script}</script>
+<script>${script}</script>
 </body>
 </html>
 `;

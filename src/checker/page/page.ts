@@ -3,7 +3,7 @@ import type { Judgement } from '../judge.ts';
 import { allKeys } from '../objects.ts';
 import { judgementLines, operationWords, outcomeWords, startOf, timeWords } from '../words.ts';
 import { chartPage, markup, zoomButtons } from './chart.ts';
-import { SCRIPT } from './script.ts';
+import type { HistoryData } from './data.ts';
 
 /**
  * Draws a judged history as a self-contained HTML page. Clerks are lanes, calls are bars, and
@@ -24,8 +24,8 @@ export function historyPage(history: History, judgement: Judgement): string {
   const tools = `<label>Key <select id="key"><option value="">all keys</option></select></label>
 <span>${zoomButtons('Whole history')} ${find}</span>
 <span class="legend">${LEGEND}${type === 'ok' ? '<span>&bull; took effect</span>' : ''}</span>`;
-  const chart = { title: `${word}: ${title}`, verdict: type, header, tools, script: SCRIPT };
-  return chartPage({ ...chart, data: pageData(history, judgement) });
+  const chart = { title: `${word}: ${title}`, verdict: type, header, tools };
+  return chartPage({ ...chart, script: 'history', data: pageData(history, judgement) });
 }
 
 const LEGEND = [
@@ -51,7 +51,7 @@ function storyOf(reason: string, history: History, contradiction: readonly numbe
 }
 
 /** The data for the script. Times count from the first call. */
-function pageData(history: History, judgement: Judgement): object {
+function pageData(history: History, judgement: Judgement): HistoryData {
   const { calls, faults, header } = history;
   const start = startOf(history);
   const since = (time: number | null): number | null => (time === null ? null : time - start);

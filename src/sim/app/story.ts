@@ -205,8 +205,8 @@ function writePage(
   run: AppRun,
   { recording, replay }: { readonly recording: Recording; readonly replay: string },
 ): { readonly path: string | null; readonly line: string } {
-  const page = runPage({ ...run, faults: run.journal.faults }, recording, replay);
   try {
+    const page = runPage({ ...run, faults: run.journal.faults }, recording, replay);
     const directory = timelineDir ?? mkdtempSync(join(tmpdir(), 'quorate-sim-'));
     mkdirSync(directory, { recursive: true });
     const path = resolve(directory, `seed-${run.seed}-${run.traceHash}.html`);

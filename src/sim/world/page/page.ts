@@ -1,30 +1,14 @@
-import { chartPage, markup, zoomButtons } from '../../../checker/index.ts';
+import {
+  type Bar,
+  chartPage,
+  type Lane,
+  markup,
+  type RunData,
+  zoomButtons,
+} from '../../../checker/index.ts';
 import { FAULT_KINDS } from '../plan.ts';
 import type { MemberSpan, RecordedCall, Recording } from '../recording.ts';
 import type { RunResult } from '../run-result.ts';
-import { SCRIPT } from './script.ts';
-
-/** A bar of a lane, milliseconds of world time. */
-interface Bar {
-  readonly from: number;
-  readonly to: number;
-  /** True if it did not end during the run. */
-  readonly open: boolean;
-  /** A colour name from the style sheet. */
-  readonly color: string;
-  /** The label inside the bar, if there is room. */
-  readonly short: string;
-  /** The tooltip's heading. */
-  readonly head: string;
-}
-
-/** A lane; its bars lie in rows that do not overlap. */
-interface Lane {
-  readonly name: string;
-  readonly kind: 'fault' | 'member' | 'clerk';
-  readonly rows: number;
-  readonly bars: readonly (Bar & { readonly row: number })[];
-}
 
 /**
  * Draws a run as a self-contained HTML page: faults by class, each member's role per term, and each
@@ -43,7 +27,7 @@ export function runPage(
 <p>${about}; replay: ${replay}</p>`;
   const tools = `<span>${zoomButtons('Whole run')}</span><span class="legend">${LEGEND}</span>`;
   const chart = { title: `seed ${seed}: ${verdict}`, verdict, header, tools };
-  return chartPage({ ...chart, style: STYLE, script: SCRIPT, data: pageData(result, recording) });
+  return chartPage({ ...chart, style: STYLE, script: 'run', data: pageData(result, recording) });
 }
 
 const STYLE = `
@@ -68,7 +52,7 @@ const LEGEND = [
   .map(([color, text]) => `<span><i style="background:var(--${color})"></i>${text}</span>`)
   .join('');
 
-function pageData({ faults, virtualMs: end }: RunResult, { spans, calls }: Recording): object {
+function pageData({ faults, virtualMs: end }: RunResult, { spans, calls }: Recording): RunData {
   const lanes: Lane[] = [];
   for (const kind of FAULT_KINDS) {
     const bars = faults
