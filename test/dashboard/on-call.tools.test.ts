@@ -431,8 +431,10 @@ test('can I drop the backlog? One dialog clears it, and leaves the failed jobs',
     visitor.dialog,
     /ready jobs, jobs queued in a group, and waiting or .* jobs with their data, at present 5 jobs/,
   );
+  await search.add(null, { id: 'unseen' });
   await visitor.apply('5 jobs are deleted.');
-  expect(await search.counts()).toMatchObject({ ready: 0, waiting: 0, failed: 2 });
+  expect(await search.counts()).toMatchObject({ ready: 1, waiting: 0, failed: 2 });
+  expect(await search.cancel('unseen')).toBe(true);
 });
 
 test('how far is the import? A parent counts its children, and can cancel them', async () => {
