@@ -29,9 +29,10 @@ test('the new options are stored as in the fixture', async () => {
     await jobs.schedule('s', { everyMs: 1e12, name: 'plain', data: 'of the schedule' });
     const { entries } = await clerk.range({ prefix: '' }, { as: 'json' });
     const names: string[] = [];
-    stored = JSON.stringify(Object.fromEntries(entries.map((e) => [e.key, e.value])), null, 2)
+    const older = (field: string, value: unknown) => (field === 'given' ? undefined : value);
+    stored = JSON.stringify(Object.fromEntries(entries.map((e) => [e.key, e.value])), older, 2)
       .replace(/\d{16}-[0-9a-f]{15}-\w{8}/g, (order) => `ORDER-${numberOf(names, order)}`)
-      // The fixture is that of release 0.5.0, whose orders had no depth.
+      // The fixture is that of release 0.5.0, which stored neither a depth nor `given`.
       .replace(/(?<=ORDER-2-0001)-1/g, '')
       .replace(/(?<!\w)[0-9a-f]{15}-1/g, 'child')
       .replace(/(?<=suspended\/|"suspendedBy": ")[0-9a-f]{15}\/-?\d+/g, 'fedcba987654321/0')

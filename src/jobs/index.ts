@@ -8,6 +8,7 @@
 export { NAME } from '../work/index.ts';
 export {
   cancelJob,
+  changeSettings,
   discardAllJobs,
   discardJob,
   type RescheduleOptions,
@@ -84,6 +85,7 @@ export type { Schedule, ScheduleSpec, SchedulesOptions } from './producer/schedu
 export { type SendOptions, type SendOutcome, sendEvent } from './producer/send.ts';
 export { type Queue, type QueueOptions, queue } from './queue.ts';
 export { Access, findJob, JOB_STATES, type JobState, type QueueStore } from './records/lookup.ts';
+export { readSettings, SETTING_NAMES } from './records/settings.ts';
 export { StepError } from './records/step-error.ts';
 export type { TimelineEntry } from './records/timeline.ts';
 export { markOf } from './records/writes.ts';
@@ -92,6 +94,7 @@ export type {
   ChildOptions,
   FailedAttempt,
   Job,
+  JobFailure,
   JobHandler,
   JobHandlers,
   JobRun,
@@ -101,7 +104,6 @@ export type {
   WaitOptions,
   WorkOptions,
 } from './run/context.ts';
-export type { JobFailure } from './run/failure-queue.ts';
 export { type FanOutOptions, type FanOutResult, fanOut } from './run/fan-out.ts';
 export { type RaceBranch, type RaceOptions, type RaceResult, race } from './run/race.ts';
 export { workflow } from './run/workflow.ts';

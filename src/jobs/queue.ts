@@ -51,6 +51,7 @@ import { sharedProducer } from './producer/shared-producer.ts';
 import { keysIn } from './producer/tx-adds.ts';
 import { QUEUE_LIMITS } from './records/limits.ts';
 import { Access, callsOf, type JobState, limited, type QueueStore } from './records/lookup.ts';
+import { queueAddress } from './records/queue-object.ts';
 import { traceAdd } from './records/tracing.ts';
 import type { JobHandler, JobHandlers, QueueWorker, WorkOptions } from './run/context.ts';
 import { refuseMisplaced } from './run/ignored-options.ts';
@@ -76,14 +77,18 @@ import {
 import { startWorker } from './worker/start.ts';
 
 /**
- * Options of `queue`. They apply to the jobs that this object adds or schedules, so give them in
- * the process that adds jobs. A worker warns if its jobs lack the options of its own queue object.
+ * Options of `queue`. They apply to the jobs that this object adds or schedules. `work` also stores
+ * them with the queue, for the jobs of all producers. Null removes the stored value.
  */
 export interface QueueOptions {
-  /** How long the id and result of a job stay after it is done. From 2,000; default ten minutes. */
-  readonly keepMs?: number;
+  /**
+   * How long the id and result of a job stay after it is done; from 2,000. A job gets the longer of
+   * its producer's and the stored time. Without either, it gets ten minutes, or a day if `add` gave
+   * its `id` and at most half of the quota is used.
+   */
+  readonly keepMs?: number | null;
   /** Keeps a done or cancelled job's data, times and steps for `keepMs`. Default: false. */
-  readonly keepHistory?: boolean;
+  readonly keepHistory?: boolean | null;
 }
 
 /**
@@ -203,7 +208,7 @@ export interface Queue<Data = unknown, Result = unknown, D extends ValueAs = 'te
    * Gives a failed job and its failed steps new attempts, ahead of younger jobs. False if no such
    * job has failed. See docs/reference/JOBS.md#retry.
    * @throws KvError INVALID_ARGUMENT without `from` or `force`, if the handler may have acted on a
-   *   step's failure.
+   *   step's failure; without `force`, if its job in the `failureQueue` has begun and is not done.
    * @example
    * await jobs.retry('order-7', { from: 'ship' });
    */
@@ -255,7 +260,8 @@ export function queue(owner: Clerk, name: string, options: QueueOptions = {}): Q
   refuseMisplaced('queue', options, 'queue');
   checkOptions('queue', options, QUEUE_RULES);
   const keys = new Keys(name);
-  const defaults = { ...options };
+  const { keepMs, keepHistory } = options;
+  const defaults = { keepMs: keepMs ?? undefined, keepHistory: keepHistory ?? undefined };
   const withProducer = sharedProducer(context, name);
   const source = new AddSource();
   const untyped: Queue = {
@@ -292,7 +298,7 @@ export function queue(owner: Clerk, name: string, options: QueueOptions = {}): Q
     },
     work(handlers, given = {}) {
       const { what, root, notices } = keys;
-      const own = { ...context, keys, withProducer, defaults };
+      const own = { ...context, keys, withProducer, kept: { keepMs, keepHistory } };
       return runOutside(() =>
         startWorker(own, { ...untyped, what, root, notices }, handlers, given),
       );
@@ -302,9 +308,9 @@ export function queue(owner: Clerk, name: string, options: QueueOptions = {}): Q
       check(`${keys.what}: schedule: id`, id, SCHEDULE_ID);
       checkOptions(`${keys.what}: schedule`, spec, SCHEDULE_RULES);
       checkDeduplication(`${keys.what}: schedule`, spec);
-      void withProducer(async (producer) => producer.noteKept(spec, defaults));
-      const given = Object.entries(spec).filter(([, value]) => value !== undefined);
-      return await upsertSchedule(clerk, keys, id, { ...options, ...Object.fromEntries(given) });
+      const given = [defaults, spec].flatMap(Object.entries);
+      const whole = Object.fromEntries(given.filter(([, value]) => value !== undefined));
+      return await upsertSchedule(clerk, keys, id, whole);
     },
     async result(id, given = {}) {
       check(`${keys.what}: result: id`, id, NAME);
@@ -317,6 +323,7 @@ export function queue(owner: Clerk, name: string, options: QueueOptions = {}): Q
     ...operatorsMethods(clerk, keys),
     ...bulkMethods(clerk, keys),
     ...followMethods(clerk, keys),
+    ...queueAddress(clerk, name),
   };
   return untyped;
 }

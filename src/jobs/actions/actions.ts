@@ -12,6 +12,7 @@ import {
   type Located,
   orderOf,
   pointedIdOf,
+  type QueueSettings,
   runsOf,
   SECTIONS,
   STORED_NAMES_MAX,
@@ -31,6 +32,13 @@ import {
   workerOf,
 } from '../records/lookup.ts';
 import { tellParent } from '../records/parents.ts';
+import {
+  chosenKeepMs,
+  keepsHistory,
+  readSettings,
+  type SettingsChanges,
+  settingsWrite,
+} from '../records/settings.ts';
 import { type JobRows, losersOf, readHistory, readRows } from '../records/timeline.ts';
 import {
   dueAfter,
@@ -66,41 +74,53 @@ import { type LeftJobs, noLeftJobs, type RetryChoice, RetryPlan } from './retry-
 const SORTED_RETRIES_MAX = 100_000;
 
 /** See `Queue.cancel`. Deleting the job's key breaks the fence of its worker. */
-export function cancelJob(
+export async function cancelJob(
   store: QueueStore,
   keys: Keys,
   id: string,
   calls: CallOptions,
 ): Promise<boolean> {
   const queue = new Access(store, keys, calls);
-  return changePending(queue, id, async ({ place, claim }) =>
-    place === null ? cancelLost(keys, id, claim) : await planCancel(queue, place),
-  );
+  const settings = await readSettings(queue);
+  const moveFor = async ({ place, claim }: Found): Promise<Move> =>
+    place === null ? cancelLost(keys, id, claim) : await planCancel(queue, place, settings);
+  return await changePending(queue, id, moveFor, settings);
 }
 
 /** The transaction that removes a pending job. */
-export async function planCancel(queue: Access, place: Located): Promise<Move> {
+export async function planCancel(
+  queue: Access,
+  place: Located,
+  settings: QueueSettings,
+): Promise<Move> {
   const { keys } = queue;
-  const history = place.job.keepHistory && (await readHistory(queue, place));
+  const history = keepsHistory(place.job, settings) ? await readHistory(queue, place) : undefined;
+  const keepMs = chosenKeepMs(place.job, settings) ?? place.job.keepMs;
   const end = { code: 'JOB_CANCELLED', message: 'the child job was cancelled' } as const;
   const told = [...tellParent(keys, place.job, end), ...(await tellSuccessor(queue, place))];
-  const held = await holdIfRunning(queue, place);
+  const held = await holdIfRunning(queue, place, settings);
   const steps = [...unmark(keys, place.job), ...told, ...held];
   if (place.entry.key.startsWith(keys.taken)) steps.push({ delete: keys.idleMarkOf(place.entry) });
   const txn = freeKey(keys, place.job);
   if (txn !== null) steps.push({ txn });
   if (held.length === 0 && (history !== undefined || told.length > 0))
     steps.push(useReserve(keys, place.job.id));
-  return along(cancel(keys, place, history), steps);
+  return along(cancel(keys, place, { history, keepMs }), steps);
 }
 
 /** The jobs that a running one excludes wait for its handler, within its worker's `graceMs`. */
-async function holdIfRunning(queue: Access, place: Located): Promise<Step[]> {
+async function holdIfRunning(
+  queue: Access,
+  place: Located,
+  { globalConcurrency }: QueueSettings,
+): Promise<Step[]> {
   const { keys } = queue;
   const { entry, job } = place;
   if (stateOf(keys, entry.key) !== 'running') return [];
   const name = workerOf(keys, entry.key);
-  if (!excludesOthers(job, name.endsWith(WORKER_NAME_ENDS.globalConcurrency))) return [];
+  const isLimited =
+    globalConcurrency !== undefined || name.endsWith(WORKER_NAME_ENDS.globalConcurrency);
+  if (!excludesOthers(job, isLimited)) return [];
   const worker = await queue.read(keys.workers + name, storedWorkerOf);
   return markStopping(keys, place, worker?.graceMs ?? 0);
 }
@@ -219,6 +239,7 @@ async function changePending(
   queue: Access,
   id: string,
   moveFor: (found: Found) => Promise<Move | null>,
+  settings: QueueSettings = {},
 ): Promise<boolean> {
   const { keys } = queue;
   for (let retries = 0; retries < RETRIES_MAX; retries++) {
@@ -231,7 +252,7 @@ async function changePending(
     if (move === null) return false;
     const compares: Condition[] = [];
     // A kept timeline must have each committed step, but fast steps must not prevent a cancel.
-    if (found.place?.job.keepHistory && retries < RETRIES_MAX / 10)
+    if (found.place && keepsHistory(found.place.job, settings) && retries < RETRIES_MAX / 10)
       compares.push({
         key: { prefix: keys.checkpointsOf(id, null) },
         is: 'less',
@@ -256,6 +277,16 @@ export async function setPaused(
   return await new Access(store, keys, calls).commit({ compares, success: [step] });
 }
 
+/** Changes a queue's stored settings. Its running workers follow them. */
+export async function changeSettings(queue: Access, changes: SettingsChanges): Promise<void> {
+  const { keys } = queue;
+  for (let retries = 0; retries < RETRIES_MAX; retries++) {
+    const request = settingsWrite(keys, await queue.get(keys.settings), changes);
+    if (request === null || (await queue.commit(request))) return;
+  }
+  throw new KvError('CONFLICT', `${keys.what}: its settings keep changing: try again`);
+}
+
 /** Options of `retry` and `retryAll`. */
 export interface RetryOptions extends CallOptions, RetryChoice {}
 
@@ -276,10 +307,20 @@ export async function retryJob(
   options: RetryOptions,
 ): Promise<boolean> {
   const queue = new Access(store, keys, options);
-  const outcome = await planRetry(queue, id, options);
-  if (outcome === null) return false;
-  if ('success' in outcome) return await queue.commit(outcome);
-  throw keys.invalid(`job ${JSON.stringify(id)} ${outcome.said}`);
+  let first: StoredFailure | undefined;
+  const isSame = (failure: StoredFailure): boolean => {
+    first ??= failure;
+    return failure.failedMs === first.failedMs;
+  };
+  for (let retries = 0; retries < RETRIES_MAX; retries++) {
+    const outcome = await planRetry(queue, id, options, isSame);
+    if (outcome === null) return false;
+    if (!('success' in outcome)) throw keys.invalid(`job ${JSON.stringify(id)} ${outcome.said}`);
+    if (await queue.commit(outcome)) return true;
+    // Otherwise a worker may have moved the job in the failureQueue.
+    if (first?.cleanUp === undefined) return false;
+  }
+  throw new KvError('CONFLICT', `${keys.whatJob(id)}: its failureQueue keeps changing: try again`);
 }
 
 function refusalOf(plan: RetryPlan, { force, from = [] }: RetryChoice): Refusal | null {
@@ -328,6 +369,13 @@ export async function refusalByOthers(
     const said = `was followed by a newer job for ${JSON.stringify(failure.deduplication)}`;
     return { reason: 'outdated', said: `${said}: discard it, or retry it with force` };
   }
+  const cleanUp = await findCleanUp(queue, failure);
+  if (cleanUp?.hasBegun) {
+    const { what } = cleanUp.queue.keys;
+    const said = `has a job in ${what} that has begun to handle its failure`;
+    const advice = `let the job ${JSON.stringify(cleanUp.place.job.id)} finish there`;
+    return { reason: 'cleanUp', said: `${said}: ${advice}, or remove it by a retry with force` };
+  }
   if (failure.parent === undefined) return null;
   const parent = callOf(failure.parent);
   const own = queue.sibling(parent.queue);
@@ -341,6 +389,26 @@ export async function refusalByOthers(
   const said = `is a child of job ${JSON.stringify(parent.id)}, ${why}`;
   const advice = 'inspect both jobs, then retry the child with force or discard it';
   return { reason: 'parent', said: `${said}: ${advice}` };
+}
+
+/** The job that a failure has added to a `failureQueue`. Null if it is done or gone. */
+async function findCleanUp(failed: Access, { cleanUp }: StoredFailure) {
+  if (cleanUp === undefined) return null;
+  const queue = failed.sibling(cleanUp.queue);
+  const place = (await findJob(queue, cleanUp.id))?.place;
+  if (!place) return null;
+  const state = stateOf(queue.keys, place.entry.key);
+  return { queue, place, state, hasBegun: state === 'running' || runsOf(place.job) > 0 };
+}
+
+/** That job would otherwise clean up after a success. */
+async function removeCleanUp(failed: Access, failure: StoredFailure): Promise<Move> {
+  const found = await findCleanUp(failed, failure);
+  if (found === null) return { compares: [], success: [] };
+  const { queue, place, state } = found;
+  return state === 'failed'
+    ? along(remove(queue.keys, place.entry), forget(queue.keys, place.job.id))
+    : await planCancel(queue, place, await readSettings(queue));
 }
 
 /** Null if no such job has failed, or if `isWanted` says no. */
@@ -358,6 +426,8 @@ async function planRetry(
   const rows = await readRows(queue, failure);
   const plan = new RetryPlan(failure, rows);
   const key = await takeKeyBack(queue, failure);
+  // It precedes the refusals, so that its fence fails if the job begins after their look.
+  const removal = await removeCleanUp(queue, failure);
   const own = refusalOf(plan, options);
   const other = options.force === true ? null : await refusalByOthers(queue, failure, key);
   // The operator must know both risks before she forces the retry.
@@ -382,7 +452,11 @@ async function planRetry(
       return null;
   }
   const move = retry(keys, entry, failure, Date.now());
-  return along(move, [...reopened.flat(), ...keySteps], ofKey);
+  return along(
+    along(move, [...reopened.flat(), ...keySteps], ofKey),
+    removal.success,
+    removal.compares,
+  );
 }
 
 /** The writes that give a step new attempts. */

@@ -4,6 +4,7 @@ import { hasCode } from '../../work/index.ts';
 import { failureOf, jobOf, type Keys, statusOf } from '../format/index.ts';
 import { joined, packed, type Share } from '../records/batches.ts';
 import { Access, prefixOf, type QueueStore } from '../records/lookup.ts';
+import { keepsHistory, readSettings } from '../records/settings.ts';
 import { fenceOf, forget, hasState } from '../records/writes.ts';
 import { along, type Move, remove } from '../transitions/moves.ts';
 import { planCancel } from './actions.ts';
@@ -40,6 +41,7 @@ export async function clearJobs(
     const said = 'name and olderThanMs cannot select done jobs, which keep no name and no time';
     throw keys.invalid(`clear: ${said}: leave out that option, or lower keepMs`);
   }
+  const settings = await readSettings(queue);
   const latestMs = olderThanMs === undefined ? Number.POSITIVE_INFINITY : Date.now() - olderThanMs;
   const isChosen = (job: { readonly name?: string | undefined }, atMs: number): boolean =>
     atMs <= latestMs && (name === undefined || job.name === name);
@@ -62,8 +64,8 @@ export async function clearJobs(
       if (isChosen(job, job.failedMs)) move = planDiscard(keys, entry, job.id);
     } else {
       const job = jobOf(keys, entry);
-      if (isChosen(job, job.addedMs)) move = await planCancel(queue, { entry, job });
-      isAlone = job.keepHistory === true || (job.group !== null && state !== 'waiting');
+      if (isChosen(job, job.addedMs)) move = await planCancel(queue, { entry, job }, settings);
+      isAlone = keepsHistory(job, settings) || (job.group !== null && state !== 'waiting');
     }
     const characters = 4 * entry.key.length;
     return move === null ? [] : [{ ...move, characters, isAlone }];

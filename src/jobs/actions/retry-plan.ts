@@ -20,7 +20,7 @@ export interface RetryChoice {
   /**
    * All steps in doubt run again, also after a refund. If the job did not fail with a `StepError`,
    * so do all handled failures. It also retries a job that a newer one with its deduplication key
-   * has followed.
+   * has followed, and removes a job in the `failureQueue` that has begun.
    */
   readonly force?: boolean;
   /**
@@ -37,13 +37,14 @@ const LEFT_BECAUSE = {
   lacksStep: 'the chosen step has not failed there',
   outdated: 'a newer job with the same deduplication key has followed; discard such outdated jobs',
   parent: 'the parent may have acted on the failure; look at the parent first',
+  cleanUp: 'the job in the failureQueue has begun; let it finish first',
 } as const;
 
 /** The numbers of jobs that a retry leaves, by reason. */
 export type LeftJobs = Record<keyof typeof LEFT_BECAUSE, number>;
 
 export function noLeftJobs(): LeftJobs {
-  return { inDoubt: 0, lacksStep: 0, outdated: 0, parent: 0 };
+  return { inDoubt: 0, lacksStep: 0, outdated: 0, parent: 0, cleanUp: 0 };
 }
 
 /** A sentence for each reason. `inDoubt` ends the one about steps in doubt. */
@@ -52,7 +53,7 @@ export function explainLeft(
   subject: (jobs: number) => string,
   inDoubt: string,
 ): string[] {
-  return (['outdated', 'parent', 'lacksStep', 'inDoubt'] as const)
+  return (['outdated', 'parent', 'cleanUp', 'lacksStep', 'inDoubt'] as const)
     .filter((reason) => left[reason] > 0)
     .map((reason) => {
       const rest = reason === 'inDoubt' ? inDoubt : '';

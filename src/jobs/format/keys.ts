@@ -25,7 +25,7 @@ export const SECTIONS = {
 
 export type Section = keyof typeof SECTIONS;
 
-/** The keys of one queue. Fields are prefixes, except `paused` and `rate`. */
+/** The keys of one queue. Fields are prefixes, except `paused`, `rate` and `settings`. */
 export class Keys {
   readonly name: string;
   /** Names the queue in errors. */
@@ -43,6 +43,8 @@ export class Keys {
   readonly checkpoints: string;
   readonly paused: string;
   readonly rate: string;
+  /** See `../records/settings.ts`. */
+  readonly settings: string;
   /** See `../worker/long-runs.ts`. */
   readonly longRuns: string;
   /** See `../steps/idle-mark.ts`. */
@@ -74,6 +76,7 @@ export class Keys {
     this.checkpoints = `${this.root}checkpoint/`;
     this.paused = `${this.root}control/paused`;
     this.rate = `${this.root}control/rate`;
+    this.settings = `${this.root}control/settings`;
     this.longRuns = `${this.root}control/running/`;
     this.idle = `${this.root}control/idle/`;
     this.stopping = `${this.root}control/stopping/`;

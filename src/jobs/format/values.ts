@@ -67,6 +67,8 @@ export interface StoredJob {
   /** The last run has failed after a report, so the next one may report from its start. */
   readonly isProgressOld?: true | undefined;
   readonly keepHistory?: true | undefined;
+  /** The options of its producer that the other fields do not show. See `records/settings.ts`. */
+  readonly given?: readonly ('id' | 'keepMs' | 'keepHistory')[] | undefined;
   /** The span of the `add`, as `TRACE-SPAN-FLAGS`. */
   readonly trace?: string | undefined;
   /** The job that waits for this one, with the name of its call of `child`. */
@@ -89,6 +91,15 @@ type JobPolicy = {
 export interface GroupLimit {
   readonly group: string;
   readonly concurrency: number;
+}
+
+/** The field `settings` of `control/settings`. */
+export interface QueueSettings {
+  readonly keepMs?: number;
+  readonly keepHistory?: boolean;
+  readonly failureQueue?: string;
+  readonly globalConcurrency?: number;
+  readonly rate?: { readonly jobs: number; readonly perMs: number };
 }
 
 /** The value of `control/schedule/ID`. It has either `cron` or `everyMs`. */
@@ -186,6 +197,8 @@ export interface StoredFailure extends StoredJob {
   /** A retry gives the job its old place. */
   readonly order: string;
   readonly failedMs: number;
+  /** The job that this failure has added to a `failureQueue`. */
+  readonly cleanUp?: JobAddress | undefined;
   /** The steps whose errors the handler let through. */
   readonly failedSteps?: readonly string[] | undefined;
   readonly error: string;
@@ -266,6 +279,7 @@ interface StoredStopping {
 
 type Mark =
   | { readonly jobId: string }
+  | { readonly settings: QueueSettings }
   | Pick<StoredSchedule, 'nextMs'>
   | { readonly runs: readonly StoredRun[] }
   | StoredStopping
@@ -387,6 +401,17 @@ export function historyOf(keys: Keys, row: Row): StoredHistory | null {
 export function rateOf(keys: Keys, row: Row): StoredRate {
   const isTake = ([wallMs, jobs]: Take): boolean => Number.isFinite(wallMs) && jobs > 0;
   return decode<StoredRate>(keys, row, ({ takes }) => takes.every(isTake));
+}
+
+/** @throws KvError as `jobOf`. */
+export function settingsOf(keys: Keys, row: Row): QueueSettings {
+  const isValid = ({ settings }: { settings: QueueSettings }): boolean => {
+    const { keepMs = 1, globalConcurrency = 1, rate = { jobs: 1, perMs: 1 } } = settings;
+    const counts = [keepMs, globalConcurrency, rate.jobs, rate.perMs];
+    const hasCounts = counts.every((count) => Number.isSafeInteger(count) && count > 0);
+    return hasCounts && ['string', 'undefined'].includes(typeof settings.failureQueue);
+  };
+  return decode(keys, row, isValid).settings;
 }
 
 /** @throws KvError as `jobOf`. */

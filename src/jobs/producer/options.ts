@@ -32,13 +32,13 @@ export interface JobOptions {
    */
   readonly priority?: number;
   /**
-   * How long the id and the result stay after the job is done; from 2,000. Default: that of the
-   * queue object that adds the job.
+   * How long the id and the result stay after the job is done; from 2,000. If the queue has
+   * stored a longer time, that one holds. Default: that of `queue`.
    */
   readonly keepMs?: number;
   /**
    * The job's data, times and timeline also stay for `keepMs` after it is done or cancelled.
-   * Default: that of the queue object that adds the job.
+   * Default: that of `queue`.
    */
   readonly keepHistory?: boolean;
   /** Replaces the worker's `attempts` for this job. */
@@ -71,9 +71,6 @@ export interface AddOptions extends JobOptions, CallOptions {
    */
   readonly tx?: Transaction<ValueAs>;
 }
-
-/** The options that a queue object gives to the jobs that it adds. */
-export type Kept = Pick<JobOptions, 'keepMs' | 'keepHistory'>;
 
 /** @throws KvError INVALID_ARGUMENT for options that contradict each other. */
 export function checkTogether(what: string, options: Omit<AddOptions, 'tx'>): void {

@@ -15,15 +15,16 @@ import {
 import { packed, type Share } from '../records/batches.ts';
 import { HandlerTx } from '../records/handler-tx.ts';
 import { laneStem, orderedGroupOf } from '../records/lanes.ts';
-import { QUEUE_LIMITS, storedJson } from '../records/limits.ts';
+import { storedJson } from '../records/limits.ts';
 import { Access, callsOf, NAMES_IN_MEMORY_MAX, withinLimit } from '../records/lookup.ts';
 import { countAdd } from '../records/metrics.ts';
+import { type Kept, keptFields } from '../records/settings.ts';
 import { dueAfter } from '../records/writes.ts';
 import { add } from '../transitions/moves.ts';
 import { AddSource, type Route } from './add-source.ts';
 import { type Deduplication, planAdd, successorOf } from './deduplication.ts';
 import { replannable } from './handler-adds.ts';
-import { type AddOptions, checkTogether, type Kept, policyOf } from './options.ts';
+import { type AddOptions, checkTogether, policyOf } from './options.ts';
 import { ClerkWindow, isRefusal, RequestWindow } from './request-window.ts';
 import { RevisionSequencer } from './revisions.ts';
 import { keysIn, type NewJob, TxAdds, unlessTaken } from './tx-adds.ts';
@@ -42,6 +43,8 @@ export interface AddOutcome {
 export interface Origin extends Pick<StoredJob, 'trace' | 'parent'> {
   /** Replaces the generated id. The caller knows that no job has it. */
   readonly freeId?: string;
+  /** The id is that of a due time, which never comes again. */
+  readonly isScheduled?: true;
   /** The options of the queue object, or those of a child's parent. */
   readonly defaults?: Kept;
   /** The queue object. Default: one for all adds of this producer. */
@@ -79,8 +82,6 @@ interface Turn {
 export class Producer {
   /** The clerk's workers of this queue. */
   readonly workers = new Set<{ present: { takeIfIdle(): boolean } | null }>();
-  /** The options of a queue object that an `add` or a schedule has replaced. */
-  readonly replacedDefaults = { keepMs: false, keepHistory: false };
   readonly #clerk: Clerk;
   readonly #clock: Clock;
   readonly #keys: Keys;
@@ -138,19 +139,12 @@ export class Producer {
     return { id: fresh.job.id, added };
   }
 
-  /** Notes the options of a queue object that an `add` or a schedule replaces. */
-  noteKept(own: Kept, defaults: Kept): void {
-    for (const name of ['keepMs', 'keepHistory'] as const) {
-      const isGiven = own[name] !== undefined && defaults[name] !== undefined;
-      this.replacedDefaults[name] ||= isGiven && own[name] !== defaults[name];
-    }
-  }
-
   #jobOf(data: unknown, options: AddOptions, origin: Origin): NewJob {
     const { trace, parent, freeId, defaults = {}, source = this.#source } = origin;
     const { id, name, group = null, groupConcurrency, delayMs = 0, priority } = options;
     const { keepMs = defaults.keepMs, keepHistory = defaults.keepHistory } = options;
-    this.noteKept(options, defaults);
+    const kept = { keepMs, keepHistory };
+    const fields = keptFields(kept, id !== undefined && origin.isScheduled !== true);
     const what = `${this.#keys.what}: add: data`;
     const json = storedJson(what, data);
     const waitMs = Math.min(delayMs, options.deduplication?.delayMsMax ?? delayMs);
@@ -164,9 +158,10 @@ export class Producer {
       group: limit === undefined ? group : dueMs === undefined ? this.#nextLane(limit) : null,
       attempts: 0,
       addedMs: Date.now(),
-      keepMs: keepMs ?? QUEUE_LIMITS.keepMs,
+      keepMs: fields.keepMs,
       dueMs,
-      keepHistory: keepHistory || undefined,
+      keepHistory: fields.keepHistory,
+      given: fields.given,
       trace,
       parent,
       name,
@@ -176,7 +171,6 @@ export class Producer {
       data: undefined,
     };
     const value = withField(encode(job), 'data', json);
-    const kept = { keepMs, keepHistory };
     return { job, json, value, rank: rankOf(priority), mayExist: id !== undefined, kept, source };
   }
 

@@ -5,6 +5,7 @@ import { Keys, pendingStatus, type StoredJob } from '../format/index.ts';
 import { bytesOfJob, suffixBelow } from '../records/depth.ts';
 import { HandlerTx } from '../records/handler-tx.ts';
 import { isLane } from '../records/lanes.ts';
+import type { Kept } from '../records/settings.ts';
 import { advance, type Placed, type Several } from '../transitions/group-moves.ts';
 import { add, type Move } from '../transitions/moves.ts';
 import type { AddSource } from './add-source.ts';
@@ -16,7 +17,7 @@ const CHECKED_IDS_MAX = 20;
 export interface NewJob {
   readonly source: AddSource;
   /** As the caller has given them. `job` has the defaults in their place. */
-  readonly kept: { readonly keepMs: number | undefined; readonly keepHistory: boolean | undefined };
+  readonly kept: Kept;
   /** It lacks the data, which only `value` has. */
   readonly job: StoredJob;
   readonly value: string;

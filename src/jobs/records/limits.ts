@@ -4,6 +4,10 @@ import { jsonOf } from '../../work/index.ts';
 export const QUEUE_LIMITS = {
   /** Default life of a finished job's id and result. They are live data, and fill the quota. */
   keepMs: 10 * 60_000,
+  /** The same for an id that the caller has given, because webhooks repeat for hours. */
+  givenIdKeepMs: 24 * 60 * 60_000,
+  /** Above this share of a quota, such an id gets `keepMs` too. `doctor` has the same bound. */
+  givenIdQuotaShareMax: 0.5,
   /** Bytes of a job's data or result as JSON. On etcd, a job and a full `move` share 1.5 MiB. */
   valueBytesMax: 256 * 1024,
   /** With `separateData`, data of this size get a row of their own. */

@@ -1,4 +1,5 @@
 import type {
+  Condition,
   Entry,
   Span,
   Step,
@@ -15,7 +16,7 @@ import {
   whenThereIsRoom,
   withoutTimeout,
 } from '../../work/index.ts';
-import type { Keys, Located } from '../format/index.ts';
+import type { Keys, QueueSettings, StoredJob } from '../format/index.ts';
 import type { JobOptions } from '../producer/options.ts';
 import { LARGE_JOBS_MAX, MOVED_JOBS_MAX } from '../records/batches.ts';
 import { Access } from '../records/lookup.ts';
@@ -206,16 +207,33 @@ export interface FailedAttempt {
   readonly attempt: number;
 }
 
+/** The data of a job in a `failureQueue`. It describes the job that has failed. */
+export interface JobFailure<Data = unknown> {
+  /** The name of its queue. */
+  readonly queue: string;
+  readonly id: string;
+  /** Absent unless `add` gave one. */
+  readonly name?: string;
+  readonly data: Data;
+  /** The text of its last error, as `status` gives it. */
+  readonly error: string;
+  /** The other JSON fields of that error, such as `code`. Absent if it has none. */
+  readonly errorFields?: Readonly<Record<string, unknown>>;
+  /** The step whose error the handler let through. Absent for any other error. */
+  readonly step?: string;
+}
+
 /** Options of `work`. */
 export interface WorkOptions<Data = unknown, Result = unknown, J = Job<Data>> {
   /** Handlers that run at a time, up to 10,000. Default: 1. */
   readonly concurrency?: number;
   /**
-   * How many jobs may run at a time in all workers with this option. The jobs of a dead worker
-   * count until its lease ends, and an aborted handler for up to `graceMs`. Idle workers compete
-   * for a free slot, and a loser waits for up to 0.8 s. Default: no limit.
+   * How many jobs may run at a time in all workers. The jobs of a dead worker count until its lease
+   * ends, and an aborted handler for up to `graceMs`. Idle workers compete for a free slot, and a
+   * loser waits for up to 0.8 s. It is stored with the queue, and null removes it. Default: the
+   * stored limit, or none.
    */
-  readonly globalConcurrency?: number;
+  readonly globalConcurrency?: number | null;
   /**
    * Other jobs run during a step's short backoff, so a failing partner does not hold them up. More
    * handlers can then have begun than `concurrency` says. Give false if handlers borrow a
@@ -240,11 +258,12 @@ export interface WorkOptions<Data = unknown, Result = unknown, J = Job<Data>> {
    */
   readonly prefetch?: number | boolean;
   /**
-   * All workers with this option together begin at most `jobs` runs and retries of steps in any
-   * `perMs`, by their wall clocks. A slow worker starts its jobs late, so starts can be closer
-   * together. There is no rate for one worker or group. Default: no limit.
+   * All workers together begin at most `jobs` runs and retries of steps in any `perMs`, by their
+   * wall clocks. A slow worker starts its jobs late, so starts can be closer together. There is no
+   * rate for one worker or group. It is stored with the queue, and null removes it. Default: the
+   * stored rate, or none.
    */
-  readonly rate?: { readonly jobs: number; readonly perMs: number };
+  readonly rate?: { readonly jobs: number; readonly perMs: number } | null;
   /**
    * The number of attempts for each step, and for the code between two steps. Give all workers of a
    * queue the same number. Default: 5.
@@ -298,11 +317,11 @@ export interface WorkOptions<Data = unknown, Result = unknown, J = Job<Data>> {
   /** The same as `onCompleted`, for a job's final failure. */
   readonly onFailed?: (error: unknown, job: J) => unknown;
   /**
-   * The name of another queue in the same namespace. The commit of each final failure adds one job
-   * there, with a `JobFailure` as its data. Give it to all workers. They need the right to write
-   * that queue. Default: none.
+   * Another queue in the same namespace, or its name. The commit of each final failure adds one job
+   * there, with a `JobFailure` as its data. All workers need the right to write that queue. It is
+   * stored with the queue, and null removes it. Default: the stored one, or none.
    */
-  readonly failureQueue?: string;
+  readonly failureQueue?: string | { add(data: JobFailure<Data>): Promise<unknown> } | null;
   /**
    * Failed jobs are discarded after this time, from 2,000. That can be ten minutes late, or 20 ms
    * for each failed job. Give it to all workers. Default: they stay.
@@ -326,14 +345,25 @@ export interface WorkOptions<Data = unknown, Result = unknown, J = Job<Data>> {
   readonly leaseTtlMs?: number;
 }
 
+/** See `WorkerSettings`. */
+export interface Settings {
+  readonly present: QueueSettings;
+  /** Holds while the store has `present`. */
+  readonly unchanged: Condition & { readonly modRevision: number };
+  refresh(): Promise<void>;
+  keepsHistory(job: StoredJob): boolean;
+  /** The time for which the id of this job stays taken after its completion. */
+  keepMsOf(job: StoredJob): number | Promise<number>;
+}
+
 /** A worker during the life of one lease. */
 export interface WorkerContext extends RecipeContext {
   readonly keys: Keys;
   readonly handler: JobHandler;
-  /** Wraps each call of the handler, to notice mistakes of the application. */
-  readonly watchCall: (taken: Located, call: () => unknown) => unknown;
+  readonly settings: Settings;
   /** The names that the handler knows. Absent if it takes all jobs. */
   readonly names?: ReadonlySet<string>;
+  /** `globalConcurrency` and `rate` follow the queue's settings, and are never null. */
   readonly options: WorkOptions;
   /** The default of that option of `waitFor`. Only the run of a `workflow` has it. */
   readonly nullAsUndefined?: true;

@@ -1,10 +1,11 @@
 import { KvError } from '../../api/index.ts';
-import type { Condition } from '../../client/index.ts';
+import type { Condition, Step } from '../../client/index.ts';
 import { hasCode, isStoreSilent, warn } from '../../work/index.ts';
 import {
   attemptsOf,
   fanOutOrder,
   ifReadable,
+  type JobAddress,
   type Keys,
   type Located,
   orderOf,
@@ -211,22 +212,25 @@ export async function recordError(
     isProgressOld: job.progress !== undefined || undefined,
   };
   const failedSteps = steps.length > 0 ? steps : undefined;
-  const move = hasFailed
-    ? fail(keys, taken, { ...changes, failedSteps }, Date.now())
-    : backOff(keys, taken, { ...changes, dueMs: next.dueMs }, Date.now());
   const told = hasFailed ? tellParent(keys, job, { code: 'JOB_FAILED', message: text }) : [];
-  const store = (all: Move) =>
-    hasFailed ? writeFailure(context, all, taken, text) : write(context, all);
-  const { succeeded } = await store(along(move, [...data.steps, ...told])).catch(
-    async (refusal: unknown) => {
-      if (told.length === 0 || !hasCode(refusal, 'PERMISSION_DENIED')) throw refusal;
-      const outcome = await store(along(move, data.steps));
-      const said = 'has failed, but its parent will notice that only later';
-      const why = "the worker's user may not write to the parent's queue";
-      warn(`${keys.whatJob(id)} ${said}, because ${why}`, refusal);
-      return outcome;
-    },
-  );
+  const store = (more: readonly Step[]) => {
+    if (!hasFailed) {
+      const move = backOff(keys, taken, { ...changes, dueMs: next.dueMs }, Date.now());
+      return write(context, along(move, more));
+    }
+    const last = { ...changes, failedSteps };
+    const moveFor = (cleanUp: JobAddress | undefined): Move =>
+      along(fail(keys, taken, { ...last, cleanUp }, Date.now()), more);
+    return writeFailure(context, moveFor, taken, last);
+  };
+  const { succeeded } = await store([...data.steps, ...told]).catch(async (refusal: unknown) => {
+    if (told.length === 0 || !hasCode(refusal, 'PERMISSION_DENIED')) throw refusal;
+    const outcome = await store(data.steps);
+    const said = 'has failed, but its parent will notice that only later';
+    const why = "the worker's user may not write to the parent's queue";
+    warn(`${keys.whatJob(id)} ${said}, because ${why}`, refusal);
+    return outcome;
+  });
   if (!succeeded) return;
   const attempt = next.action === 'delay' ? failedAttempts + 1 : failedAttempts;
   const shown = (): Job => ({ ...shownJob(place, 0), attempt });

@@ -2,12 +2,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import type { Clerk } from '../../client/index.ts';
 import { slow } from '../../io/testing/tiers.ts';
+import { beforeTxn } from '../../recipes/testing/races.ts';
 import { Keys } from '../format/index.ts';
-import { queue } from '../queue.ts';
+import { type Queue, queue } from '../queue.ts';
 import { QUEUE_LIMITS } from '../records/limits.ts';
-import { collectWarnings, down, withJob, withQueue } from '../testing/job-scene.ts';
-import type { JobHandler, WorkOptions } from './context.ts';
-import { type JobFailure, NESTED_FAILURES_MAX } from './failure-queue.ts';
+import { collectWarnings, down, type Scene, withJob, withQueue } from '../testing/job-scene.ts';
+import type { JobFailure, JobHandler, WorkOptions } from './context.ts';
+import { NESTED_FAILURES_MAX } from './failure-queue.ts';
 
 const KEYS = new Keys('q');
 const OPTIONS = { failureQueue: 'failures', attempts: 2, backoffMs: 10, onError() {} };
@@ -71,11 +72,11 @@ slow.each(WAYS)('a final failure by %s adds one job', (_, handlerFor, error, opt
     await sleep(15_000);
     const stored = Object(await jobs.status('a')).error;
     const failure = { queue: 'q', id: 'a', name: 'csv', data: { n: 1 }, error: stored };
-    expect(await failuresIn(clerk)).toEqual([failure]);
+    expect(await failuresIn(clerk)).toMatchObject([failure]);
   }),
 );
 
-test('the job is added in the commit of the failure, and a retry that fails adds another', () =>
+test('the job is added in the commit of the failure, and a retry that fails replaces it', () =>
   withJob(async ({ clerk, jobs, work, end }) => {
     work(down, OPTIONS);
     await end();
@@ -87,7 +88,7 @@ test('the job is added in the commit of the failure, and a retry that fails adds
     await jobs.retry('a');
     await end();
     const failure = { queue: 'q', id: 'a', data: 1, error: '503' };
-    expect(await failuresIn(clerk)).toStrictEqual([failure, failure]);
+    expect(await failuresIn(clerk)).toStrictEqual([failure]);
   }));
 
 slow('the new job inherits keepMs and keepHistory, but not the name or the group', () =>
@@ -162,7 +163,8 @@ slow('a job whose separate data were deleted adds a job without data', () =>
     await clerk.delete({ prefix: KEYS.checkpoints });
     await end();
     const error = expect.stringContaining('was deleted');
-    expect(await failuresIn(clerk)).toStrictEqual([{ queue: 'q', id: 'a', error }]);
+    expect(await failuresIn(clerk)).toMatchObject([{ queue: 'q', id: 'a', error }]);
+    expect((await failuresIn(clerk))[0]).not.toHaveProperty('data');
   }),
 );
 
@@ -177,39 +179,99 @@ test('queues that name each other stop passing a failure on, and warn', () =>
     expect(warnings()).toContain('Check that no two queues name each other');
   }));
 
-test('work refuses a failureQueue that is its own queue, or no name', () =>
-  withQueue(async ({ jobs }) => {
+test('work refuses a failureQueue that is its own queue, or no queue of its namespace', () =>
+  withQueue(async ({ clerk, jobs }) => {
     const start = (failureQueue: unknown) =>
       jobs.work(down, { failureQueue: failureQueue as string, signal: AbortSignal.timeout(1_000) });
-    await expect(start('q')).rejects.toThrow('failureQueue names this queue itself');
-    for (const name of ['', jobs])
+    for (const own of ['q', jobs])
+      await expect(start(own)).rejects.toThrow('failureQueue names this queue itself');
+    await expect(start(queue(clerk.within('other/'), 'f'))).rejects.toThrow('another namespace');
+    for (const name of ['', { add() {} }])
       await expect(start(name)).rejects.toThrow('failureQueue: expected a string');
     await expect(start('\ud800')).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' });
+    expect(await clerk.get(KEYS.settings)).toBeNull();
   }));
 
-test('a worker without the option adds no job, and the other workers warn of it', () =>
-  withJob(async ({ clerk, work, end }) => {
+test('a worker that began without the option adds the job too, until null removes it', () =>
+  withQueue(async ({ clerk, jobs, work, end }) => {
+    const fail = (id: string) => jobs.add(1, { id }).then(() => end(id));
+    const visit = (options: WorkOptions) => sleep(100, work(down, options)).then((stop) => stop());
     work(down, { attempts: 1, onError() {} });
-    await end();
-    expect(await failuresIn(clerk)).toEqual([]);
-    work(down, OPTIONS);
-    await sleep(31_000);
-    expect(warnings()).toContain('has no failureQueue');
+    await fail('before');
+    await visit(OPTIONS);
+    await fail('during');
+    await visit({ failureQueue: null });
+    await fail('after');
+    expect(await failuresIn(clerk)).toMatchObject([{ id: 'during' }]);
   }));
 
-slow('only a worker that stays without the option causes that warning, and once', () =>
-  withJob(async ({ jobs, work, end }) => {
-    const stopOld = work(down, { attempts: 1, onError() {} });
+test('the job of a typed queue names the failed step, and has the fields of its error', () =>
+  withQueue(async ({ clerk, work, end }) => {
+    const jobs = queue<{ file: string }>(clerk, 'q');
+    const failures = queue<JobFailure<{ file: string }>>(clerk, 'failures');
+    const wrong = queue<JobFailure<number>>(clerk, 'failures');
+    // @ts-expect-error The data of its jobs are those of another queue.
+    ({ failureQueue: wrong }) satisfies WorkOptions<{ file: string }>;
+    const typed = { failureQueue: failures } satisfies WorkOptions<{ file: string }>;
+    const error = Object.assign(new Error('no codec'), { code: 'E_CODEC', status: 415 });
+    await jobs.add({ file: 'a.avi' }, { id: 'a' });
+    work((_, { step }) => step('encode', () => Promise.reject(error)), { ...OPTIONS, ...typed });
     await end();
-    // A short deployment causes no warning.
-    work(down, OPTIONS);
-    work(down, { ...OPTIONS, failureQueue: 'other' });
-    await sleep(10_000);
-    await stopOld();
-    await sleep(60_000);
-    expect([warnings(), (await jobs.counts()).workers]).toEqual(['', 2]);
-    work(down);
-    await sleep(10 * 60_000);
-    expect(warnings()).toMatch(/^queue "q": work: a worker in ".*" has no failureQueue.*\n$/);
+    expect(await failuresIn(clerk)).toMatchObject([
+      { data: { file: 'a.avi' }, step: 'encode', errorFields: { code: 'E_CODEC', status: 415 } },
+    ]);
+  }));
+
+/** The job `a` has failed, and will succeed in its next run. */
+function withFailure(body: (scene: Scene, failures: Queue) => Promise<void>): Promise<void> {
+  return withJob(async (scene) => {
+    scene.work(({ run }) => (run === 1 ? down() : 'published'), { ...OPTIONS, attempts: 1 });
+    await scene.end();
+    await body(scene, queue(scene.clerk, 'failures'));
+  });
+}
+
+const NO_JOBS = { ready: 0, delayed: 0, running: 0, failed: 0 };
+
+test.each(['retry', 'retryAll'])('%s removes the job that waits in the failureQueue', (call) =>
+  withFailure(async ({ jobs, end }, failures) => {
+    await (call === 'retry' ? jobs.retry('a') : jobs.retryAll());
+    expect(await failures.counts()).toMatchObject(NO_JOBS);
+    expect(await end()).toBe('published');
   }),
 );
+
+test.each<[string, JobHandler, WorkOptions]>([
+  ['runs', () => sleep(3_000), {}],
+  ['is in its backoff', down, { backoffMs: 60_000 }],
+  ['has failed', down, { attempts: 1 }],
+])('retry needs force while that job %s, and then removes it', (_, handler, options) =>
+  withFailure(async ({ jobs, work, end }, failures) => {
+    work(handler, { ...options, onError() {} }, failures);
+    await sleep(500);
+    await expect(jobs.retry('a')).rejects.toThrow('has begun to handle its failure');
+    expect(await jobs.retryAll()).toBe(0);
+    expect(await jobs.retry('a', { force: true })).toBe(true);
+    expect(await failures.counts()).toMatchObject(NO_JOBS);
+    expect(await end()).toBe('published');
+  }),
+);
+
+test('retry works after that job is done, and discard leaves it alone', () =>
+  withFailure(async ({ jobs, work, end }, failures) => {
+    await jobs.add(1, { id: 'b' });
+    await end('b');
+    await jobs.discard('b');
+    work(() => {}, {}, failures);
+    await sleep(500);
+    expect(await failures.counts({ withDone: true })).toMatchObject({ done: 2 });
+    expect([await jobs.retry('a'), await end()]).toEqual([true, 'published']);
+  }));
+
+test('retry is refused if that job begins just before its commit', () =>
+  withFailure(async ({ clerk, jobs }) => {
+    const own = KEYS.sibling('failures');
+    const take = { move: { prefix: own.ready }, to: own.takenBy('w'), limit: 1 };
+    beforeTxn(clerk, () => clerk.txn({ success: [take] }));
+    await expect(jobs.retry('a')).rejects.toThrow('has begun to handle its failure');
+  }));

@@ -1,75 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { Clerk } from '../../client/index.ts';
-import { slow } from '../../io/testing/tiers.ts';
-import { collectFirstWarnings } from '../../io/testing/warnings.ts';
-import type { AddOptions } from '../producer/options.ts';
-import { type Queue, type QueueOptions, queue } from '../queue.ts';
+import { type Queue, queue } from '../queue.ts';
 import { down, HOUR_MS, withJob, withQueue } from '../testing/job-scene.ts';
 import type { JobRun, StepOptions, StepRun, WorkOptions } from './context.ts';
 import { fanOut } from './fan-out.ts';
 import { race } from './race.ts';
-
-const collected = collectFirstWarnings();
-const warnings = (): string => collected().join('\n');
-const KEPT = { keepMs: HOUR_MS, keepHistory: true };
-
-/** The options that the warnings name, after a worker in another process has run these adds. */
-async function ignoredOf(worker: QueueOptions, producer: QueueOptions, adds: AddOptions[]) {
-  await withQueue(async ({ clerk, work }) => {
-    const name = 'own';
-    const jobs = queue(await Clerk.connect({ endpoints: 'any:2379' }), name, producer);
-    work(() => {}, {}, queue(clerk, name, worker));
-    for (const options of adds) await jobs.result((await jobs.add(1, options)).id);
-  });
-  return warnings().match(/(?<=the )\w+(?= of this queue object)/g) ?? [];
-}
-
-test('a worker warns once of each option that only its own queue object has', async () => {
-  expect(await ignoredOf(KEPT, {}, [{}, {}])).toEqual(['keepMs', 'keepHistory']);
-  expect(warnings()).toContain('in the process that adds the jobs');
-});
-
-test('a worker warns if one of the producers has forgotten keepMs', async () => {
-  expect(await ignoredOf(KEPT, {}, [KEPT, {}])).toEqual(['keepMs']);
-});
-
-test('a worker is silent if the producer shares its options, or gives a job others', async () => {
-  expect(await ignoredOf(KEPT, KEPT, [{ keepMs: 5_000 }, {}, { keepHistory: false }])).toEqual([]);
-});
-
-slow('a worker warns if none of 100 jobs has its keepMs', async () => {
-  const adds = Array(100).fill({});
-  expect(await ignoredOf({ keepMs: HOUR_MS }, { keepMs: 5_000 }, adds)).toEqual(['keepMs']);
-});
-
-test('one queue object that adds and works is silent, whatever its jobs are given', () =>
-  withQueue(async ({ clerk, work }) => {
-    const jobs = queue(clerk, 'own', KEPT);
-    work(() => {}, {}, jobs);
-    await jobs.result((await jobs.add(1, { keepMs: 600_000, keepHistory: false })).id);
-    expect(warnings()).toBe('');
-  }));
-
-slow('so does a worker whose queue object has a schedule with values of its own', () =>
-  withQueue(async ({ clerk, work }) => {
-    const jobs = queue(clerk, 'own', KEPT);
-    await jobs.schedule('sweep', { everyMs: 1_000, keepMs: 600_000, keepHistory: false });
-    work(() => {}, {}, jobs);
-    await sleep(110_000);
-    expect((await jobs.counts({ withDone: true })).done).toBeGreaterThan(100);
-    expect(warnings()).toBe('');
-  }),
-);
-
-test('the worker of children names child as the place of keepMs', () =>
-  withQueue(async ({ clerk, jobs, work }) => {
-    const name = 'own';
-    work(() => {}, {}, queue(clerk, name, { keepMs: HOUR_MS }));
-    work((_, { child }) => child('part', 1, { queue: name }));
-    await jobs.result((await jobs.add(1)).id);
-    expect(warnings()).toContain('Give keepMs to child or fanOut');
-  }));
 
 const CHILDREN = { queue: 'children', delayMs: 60_000 };
 const RATE = { jobs: 10, perMs: 1_000 };
@@ -176,30 +111,11 @@ test('the next page keeps the order of its cursor', () =>
 
 const EDIT = { deduplication: { id: 'doc', replace: true } };
 
-test.each<[RegExp, (jobs: Queue) => Promise<unknown>]>([
-  [
-    /priority has no.*\n.*keepMs has no.*\n.*keepHistory has no/,
-    (jobs) => jobs.add(1, EDIT).then(() => jobs.add(2, { ...EDIT, ...KEPT, priority: 1 })),
-  ],
-  [/group has no/, (jobs) => jobs.add(1, EDIT).then(() => jobs.add(2, { ...EDIT, group: 'g' }))],
-  [
-    /^$/,
-    async (jobs) => {
-      for (const data of [1, 2]) await jobs.add(data, { ...EDIT, ...KEPT, priority: 1 });
-    },
-  ],
-])('a call of the queue warns with %s', (said, call) =>
-  withQueue(async ({ clerk }) => {
-    await call(queue(clerk, 'own'));
-    expect(warnings()).toMatch(said);
-  }),
-);
-
 test('an option of another call is refused with the name of that call', () =>
   withQueue(async ({ clerk, jobs }) => {
     expect(() => queue(clerk, 'q', Object({ attempts: 3 }))).toThrow('give it to add or work');
     await expect(jobs.add(1, Object({ concurrency: 3 }))).rejects.toThrow('give it to work');
     await expect(jobs.work(() => {}, Object({ keepMs: HOUR_MS }))).rejects.toThrow(
-      'give it to queue or add, in the process that adds the jobs',
+      'give it to queue or add',
     );
   }));

@@ -17,10 +17,11 @@ import {
 } from '../../work/index.ts';
 import { CLEARED_STATES, type ClearOptions } from '../actions/clear.ts';
 import type { Deduplication } from '../producer/deduplication.ts';
-import type { AddOptions, JobOptions, Kept } from '../producer/options.ts';
+import type { AddOptions, JobOptions } from '../producer/options.ts';
 import type { ScheduleSpec } from '../producer/schedules.ts';
 import { QUEUE_LIMITS } from '../records/limits.ts';
 import { JOB_STATES } from '../records/lookup.ts';
+import { QUEUE } from '../records/queue-object.ts';
 import type { ChildOptions, StepOptions, WorkOptions } from './context.ts';
 import type { FanOutOptions } from './fan-out.ts';
 import type { RaceOptions } from './race.ts';
@@ -48,7 +49,7 @@ const PREFETCH: Rule = {
   accepts: (given) => typeof given === 'boolean' || PREFETCHED_JOBS.accepts(given),
 };
 export const CALL_RULES: Rules<CallOptions> = { signal: SIGNAL, timeoutMs: integer(1, timerMsMax) };
-export const QUEUE_RULES: Rules<Kept> = { keepMs: KEEP, keepHistory: BOOLEAN };
+export const QUEUE_RULES = { keepMs: orNull(KEEP), keepHistory: orNull(BOOLEAN) };
 const RETRY_POLICY_RULES = {
   attempts: integer(1),
   backoffMs: integer(0, keepMsMax),
@@ -60,7 +61,8 @@ const JOB_RULES: Rules<JobOptions> = {
   groupConcurrency: integer(1, QUEUE_LIMITS.groupConcurrencyMax),
   delayMs: DELAY,
   priority: integer(1, QUEUE_LIMITS.priorityMax),
-  ...QUEUE_RULES,
+  keepMs: KEEP,
+  keepHistory: BOOLEAN,
   ...RETRY_POLICY_RULES,
   jobTimeoutMs: integer(1, timerMsMax),
 };
@@ -141,7 +143,7 @@ export const WORK_RULES: Rules<WorkOptions> = {
   ...HOLD_RULES,
   concurrency: integer(1, QUEUE_LIMITS.concurrencyMax),
   prefetch: PREFETCH,
-  rate: RATE,
+  rate: orNull(RATE),
   ...STEP_RULES,
   removedSteps: REMOVED_STEPS,
   onError: FUNCTION,
@@ -151,9 +153,9 @@ export const WORK_RULES: Rules<WorkOptions> = {
   freeSlotInBackoff: BOOLEAN,
   separateData: BOOLEAN,
   takeOwnJobs: BOOLEAN,
-  globalConcurrency: integer(1, QUEUE_LIMITS.concurrencyMax),
+  globalConcurrency: orNull(integer(1, QUEUE_LIMITS.concurrencyMax)),
   keepFailedMs: KEEP,
-  failureQueue: NAME,
+  failureQueue: orNull(QUEUE),
 };
 export const PAGE_RULES = {
   ...CALL_RULES,
@@ -165,3 +167,8 @@ export const COUNTS_RULES = { ...CALL_RULES, withDone: BOOLEAN };
 
 export const RACE_RULES: Rules<RaceOptions> = { firstSuccess: BOOLEAN };
 export const WAIT_RULES = { timeoutMs: DELAY, nullAsUndefined: BOOLEAN };
+
+/** Null removes a stored setting. */
+function orNull(rule: Rule): Rule {
+  return { ...rule, accepts: (given) => given === null || rule.accepts(given) };
+}

@@ -20,6 +20,7 @@ import { type AddOutcome, type Origin, Producer } from '../producer/producer.ts'
 import { bytesOfJob, storedDepthBelow } from '../records/depth.ts';
 import { QUEUE_LIMITS, storedJson } from '../records/limits.ts';
 import { type ChildEnd, doneEnd, eventOf } from '../records/parents.ts';
+import { keptOf } from '../records/settings.ts';
 import { STEP_ERRORS_MAX } from '../records/step-error.ts';
 import { traceAdd } from '../records/tracing.ts';
 import { fenceOf, useReserve } from '../records/writes.ts';
@@ -93,8 +94,7 @@ export class Siblings {
     plan: (tx: Transaction, add: AddChild) => Promise<T>,
   ): Promise<T> {
     const { context, taken, stop, checkFence, room } = this.#call;
-    const { keepMs, keepHistory = false } = taken.job;
-    const own = { defaults: { keepMs, keepHistory } };
+    const own = { defaults: keptOf(taken.job) };
     const producer = this.#producers.get(queue) ?? new Producer(context.clerk, queue);
     this.#producers.set(queue, producer);
     const keys = context.keys.sibling(queue);

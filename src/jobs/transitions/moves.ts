@@ -184,9 +184,14 @@ export const suspend = requeuing('suspend');
 export const backOff = requeuing('backOff');
 
 /** The caller adds the fence, and lets the group advance: both depend on the handler's `tx`. */
-export function complete(keys: Keys, { entry, job }: Located, status: string): Step[] {
+export function complete(
+  keys: Keys,
+  { entry, job }: Located,
+  status: string,
+  keepMs: number,
+): Step[] {
   check('complete', stateOf(keys, entry.key), 'done');
-  return [{ delete: entry.key }, { put: keys.id(job.id), value: status, ttlMs: job.keepMs }];
+  return [{ delete: entry.key }, { put: keys.id(job.id), value: status, ttlMs: keepMs }];
 }
 
 /** Ends a job's last attempt. Its group goes on. */
@@ -196,12 +201,13 @@ export function fail(
   changes: Changes<'fail'> & Pick<StoredFailure, 'error'>,
   nowMs: number,
 ): Move {
-  const { failedSteps, ...first } = changes;
+  const { failedSteps, cleanUp, ...first } = changes;
   const last = {
     error: changes.error,
     order: orderOf(taken.entry.key),
     failedMs: nowMs,
     failedSteps,
+    cleanUp,
   };
   const failure = { ...changed(TRANSITIONS.fail, taken.job, first), ...last };
   return fenced('fail', keys, taken, 'failed', [
@@ -230,9 +236,13 @@ export function retry(
 }
 
 /** Deleting the job's key breaks the fence of its worker. Its group goes on. */
-export function cancel(keys: Keys, place: Located, history: StoredHistory | undefined): Move {
+export function cancel(
+  keys: Keys,
+  place: Located,
+  { history, keepMs }: { history: StoredHistory | undefined; keepMs: number },
+): Move {
   const { key } = place.entry;
-  const { id, group, keepMs } = place.job;
+  const { id, group } = place.job;
   const value = encode({ cancelledFrom: key.slice(keys.root.length), history });
   const holdsGroup = group !== null && stateOf(keys, key) !== 'waiting';
   return fenced('cancel', keys, place, 'cancelled', [

@@ -49,7 +49,7 @@ test('a move from a wrong state, or with a wrong field, is a bug', () => {
   const job = { id: 'a', group: null, attempts: 0, addedMs: 0, keepMs: 1, data: 1 };
   const ready = { entry: { key: `${keys.ready}1`, modRevision: 1 }, job };
   const changes = { dueMs: 1, attempts: 0 };
-  expect(() => moves.complete(keys, ready, '')).toThrow('the table lacks a move');
+  expect(() => moves.complete(keys, ready, '', 1)).toThrow('the table lacks a move');
   expect(() => moves.reschedule(keys, ready, changes, 0)).toThrow('set a field');
 });
 

@@ -27,7 +27,7 @@ const PENDING = [...QUEUED, 'running'] as const;
 const READY_OR_DELAYED = ['ready', 'delayed'] as const;
 
 const SUSPENSION = ['sleep', 'retryingStep', 'waitsFor', 'suspendedBy'] as const;
-const FAILURE = ['order', 'failedMs', 'failedSteps'] as const;
+const FAILURE = ['order', 'failedMs', 'failedSteps', 'cleanUp'] as const;
 const DEFERRAL = ['deferrals', 'after'] as const;
 const ERROR = ['error', 'stack', 'errorFields', 'errorMs'] as const;
 const FAILED_RUN = ['hasSeparateData', 'isProgressOld', ...ERROR] as const;

@@ -69,6 +69,7 @@ async function advance(
   const isSingle = stored.catchUp === 'all' || changedMs !== undefined;
   const dueAt = isSingle ? first : latestDue(times, { first, now: new Date() });
   const nextMs = times.nextRun(new Date(changedMs ?? dueAt))?.getTime();
-  await producer?.add(stored.data, { ...stored.options, id: `${id}@${dueAt.toISOString()}`, tx });
+  const options = { ...stored.options, id: `${id}@${dueAt.toISOString()}`, tx };
+  await producer?.add(stored.data, options, { isScheduled: true });
   writeSchedule(tx, keys, { id, wasDueMs }, nextMs === undefined ? null : { ...kept, nextMs });
 }

@@ -1,5 +1,6 @@
 import { API_LIMITS } from '../../api/index.ts';
-import type { Entry, TxnOutcome, TxnRequest, WatchEvent } from '../../client/index.ts';
+import type { Condition, Entry, TxnOutcome, TxnRequest, WatchEvent } from '../../client/index.ts';
+import { eitherOf } from '../../client/internal.ts';
 import { abortable, onAbort, sleepOrThrow } from '../../io/index.ts';
 import { lostError } from '../../work/index.ts';
 import { CallOrder } from '../producer/call-order.ts';
@@ -16,8 +17,8 @@ import { RACE_PAUSE, RateAccount, RateBudget } from './rate.ts';
  * Many workers want the same jobs, and a worker that read a job and then claimed it would often
  * lose. So a *take* is one transaction that moves the first ready keys below the worker's own
  * prefix. The store chooses the keys, so two takes never get the same job. A take succeeds only
- * while the worker's key exists and the queue is not paused. Limits for all workers add their own
- * conditions.
+ * while the worker's key exists, the queue is not paused, and its settings are unchanged. Limits
+ * for all workers add their own conditions.
  *
  * A take that finds fewer jobs than it asked for has seen an empty queue. The worker then watches
  * from that take's revision, so it misses no job, and takes again only after the watch has reported
@@ -36,6 +37,14 @@ interface Listener {
 
 type ReadyCount = { readonly count: number; readonly revision: number };
 
+/** The limits of one take. They belong together, although the settings can change meanwhile. */
+interface Terms {
+  readonly unchanged: Condition;
+  /** Null without `globalConcurrency`. */
+  readonly room: GlobalRoom | null;
+  readonly fair: FairTake | null;
+}
+
 /** Takes jobs for one worker. It watches an empty queue, because an empty take costs a sync. */
 export class JobFetcher {
   /** The worker sets it to allow a take before the watch reports a job. */
@@ -47,7 +56,7 @@ export class JobFetcher {
   /** Jobs that were taken while an aborted function had a mark. */
   readonly mayBeHeld = new WeakSet<object>();
   /** Null without a rate. */
-  readonly account: RateAccount | null;
+  account: RateAccount | null = null;
   /** The losers of a race for the rate spread over this time. Otherwise all would race again. */
   #spreadMs = 0;
   /** Takes and retries wait for the rate in this order, so that neither side always wins. */
@@ -59,17 +68,25 @@ export class JobFetcher {
   /** The last revision at which the watch saw a ready job. */
   #readyAt = 0;
   #watch: AbortController | null = null;
-  /** The room of `globalConcurrency` for the present take. Only one take is in flight then. */
-  #room: GlobalRoom | null = null;
+  /** Ends the waits for limits that no longer hold. */
+  #outdated = new AbortController();
   readonly #limit: GlobalLimit;
 
   constructor(context: WorkerContext, limit: GlobalLimit, listener: Listener) {
     this.#context = context;
     this.#listener = listener;
-    this.account = context.options.rate ? new RateAccount(context, context.options.rate) : null;
     this.#limit = limit;
     this.#turns = new CallOrder(context.clock);
+    this.useLimits();
     onAbort(listener.draining, () => this.#stopWatching());
+  }
+
+  /** Call it after a change of the options `rate` or `globalConcurrency`. */
+  useLimits(): void {
+    const { rate } = this.#context.options;
+    this.account = rate ? new RateAccount(this.#context, rate) : null;
+    this.#outdated.abort();
+    this.#outdated = new AbortController();
   }
 
   /**
@@ -77,23 +94,14 @@ export class JobFetcher {
    * @throws KvError LEASE_LOST if the worker's key is gone.
    */
   async take(room: number, fair: FairTake | null): Promise<readonly Entry[]> {
-    const { account } = this;
-    const { globalConcurrency } = this.#context.options;
+    const { options, settings } = this.#context;
     const { draining } = this.#listener;
-    if (globalConcurrency !== undefined) {
-      this.#room = await unlessAborted(
-        this.#limit.untilRoom(globalConcurrency, draining),
-        draining,
-      );
-      if (this.#room === null) return [];
-    }
-    const limit = Math.min(fair?.jobs ?? room, this.#room?.jobs ?? room, MOVED_JOBS_MAX);
-    // Null if the queue is paused, the worker's key is gone, or another worker has got the room.
-    const entries =
-      account === null
-        ? this.#jobsOf(await write(this.#context, this.#requestFor(limit, fair)), limit, fair)
-        : await this.#turns.run(['rate'], {}, () => this.#takeAtRate(limit, account, fair));
-    this.#room?.settle?.(entries?.length ?? 0);
+    const terms = { unchanged: settings.unchanged, room: null, fair };
+    const limit = Math.min(fair?.jobs ?? room, MOVED_JOBS_MAX);
+    // Null if a condition of the take has failed.
+    const entries = await (options.rate || options.globalConcurrency
+      ? this.#takeWithinLimits(limit, terms)
+      : this.#takeNow(limit, terms));
     if (entries !== null) {
       this.#limit.noteTake();
       return entries;
@@ -107,23 +115,55 @@ export class JobFetcher {
 
   /** Waits until the rate allows a start, and counts it. False if the signal has aborted. */
   async bookStart(signal: AbortSignal): Promise<boolean> {
-    const { account } = this;
-    if (account === null) return true;
-    const booked = this.#turns.run(['rate'], {}, () => account.bookOne(signal));
-    return (await unlessAborted(abortable(booked, signal), signal)) !== null;
+    while (this.account !== null) {
+      const { account } = this;
+      const either = eitherOf(signal, this.#outdated.signal);
+      const booked = this.#turns.run(['rate'], {}, () => account.bookOne(either.signal));
+      const wait = unlessAborted(abortable(booked, either.signal), either.signal);
+      if ((await wait.finally(either.release)) !== null) break;
+      if (signal.aborted) return false;
+    }
+    return true;
   }
 
-  #requestFor(limit: number, fair: FairTake | null): Required<TxnRequest> {
+  async #takeNow(limit: number, terms: Terms): Promise<readonly Entry[] | null> {
+    return this.#jobsOf(await write(this.#context, this.#requestFor(limit, terms)), limit, terms);
+  }
+
+  async #takeWithinLimits(wanted: number, given: Terms): Promise<readonly Entry[] | null> {
+    const { account } = this;
+    const { globalConcurrency } = this.#context.options;
+    const { signal, release } = eitherOf(this.#listener.draining, this.#outdated.signal);
+    try {
+      let room: GlobalRoom | null = null;
+      if (globalConcurrency) {
+        room = await unlessAborted(this.#limit.untilRoom(globalConcurrency, signal), signal);
+        if (room === null) return [];
+      }
+      const terms = { ...given, room };
+      const limit = Math.min(wanted, room?.jobs ?? wanted);
+      const entries = await (account === null
+        ? this.#takeNow(limit, terms)
+        : this.#turns.run(['rate'], {}, () => this.#takeAtRate(limit, account, terms, signal)));
+      room?.settle?.(entries?.length ?? 0);
+      return entries;
+    } finally {
+      release();
+    }
+  }
+
+  #requestFor(limit: number, { unchanged, room, fair }: Terms): Required<TxnRequest> {
     const { keys, worker } = this.#context;
     const marks = { range: { prefix: keys.stopping }, countOnly: true };
     return {
       compares: [
         { key: keys.workers + worker, is: 'greater', version: 0 },
         { key: keys.paused, version: 0 },
-        ...(this.#room?.conditions ?? []),
+        unchanged,
+        ...(room?.conditions ?? []),
       ],
       success: [take(keys, fair?.span ?? { prefix: keys.ready }, worker, limit), marks],
-      failure: this.#room === null ? [] : [marks],
+      failure: room === null ? [] : [marks],
     };
   }
 
@@ -131,12 +171,12 @@ export class JobFetcher {
   #jobsOf(
     { results, revision }: TxnOutcome,
     limit: number,
-    fair: FairTake | null,
+    { room, fair }: Terms,
   ): readonly Entry[] | null {
     const [moved, marks] = results;
     if (moved?.type !== 'move') {
       const last = results.at(-1);
-      if (this.#room !== null && last?.type === 'range' && last.count > 0) this.#limit.noteMarks();
+      if (room !== null && last?.type === 'range' && last.count > 0) this.#limit.noteMarks();
       return null;
     }
     const { entries } = moved;
@@ -159,16 +199,17 @@ export class JobFetcher {
   async #takeAtRate(
     room: number,
     account: RateAccount,
-    fair: FairTake | null,
+    terms: Terms,
+    signal: AbortSignal,
   ): Promise<readonly Entry[] | null> {
     const context = this.#context;
     const { keys } = context;
-    const plan = await unlessAborted(this.#planTake(account), this.#listener.draining);
+    const plan = await unlessAborted(this.#planTake(account, signal), signal);
     if (plan === null) return [];
     let { allowance } = plan;
     let booking = allowance.book({ ready: plan.ready, room });
     for (let tries = 0; ; tries++) {
-      const { compares, success, failure } = this.#requestFor(booking.jobs, fair);
+      const { compares, success, failure } = this.#requestFor(booking.jobs, terms);
       const startMs = context.clock.nowMs();
       const outcome = await write(context, {
         compares: [...compares, ...booking.compares],
@@ -181,7 +222,7 @@ export class JobFetcher {
         ],
       });
       const { results, revision } = outcome;
-      const entries = this.#jobsOf(outcome, booking.jobs, fair);
+      const entries = this.#jobsOf(outcome, booking.jobs, terms);
       const [first, present, workers] = results;
       if (entries !== null) {
         this.#spreadMs = 0;
@@ -208,16 +249,18 @@ export class JobFetcher {
   }
 
   /** Waits until the rate allows a take. Null if no job is ready. */
-  async #planTake(account: RateAccount): Promise<{ allowance: RateBudget; ready: number } | null> {
-    const { draining } = this.#listener;
+  async #planTake(
+    account: RateAccount,
+    signal: AbortSignal,
+  ): Promise<{ allowance: RateBudget; ready: number } | null> {
     const { clock, random } = this.#context;
     const spread = async (): Promise<void> => {
-      if (this.#spreadMs > 0) await sleepOrThrow(clock, random() * this.#spreadMs, draining);
+      if (this.#spreadMs > 0) await sleepOrThrow(clock, random() * this.#spreadMs, signal);
     };
     await spread();
     let ready: ReadyCount | null = await this.#countReady();
     while (ready?.count !== 0) {
-      const allowance = await account.next(draining);
+      const allowance = await account.next(signal);
       if (allowance === null) {
         ready = null;
         await spread();
@@ -239,12 +282,13 @@ export class JobFetcher {
   }
 
   async #untilResumed(): Promise<void> {
-    const { clerk, keys, worker } = this.#context;
+    const { clerk, keys, worker, settings } = this.#context;
     const { draining: signal } = this.#listener;
     const queue = accessOf(this.#context, signal);
     const [own, pause] = await Promise.all([
       queue.get(keys.workers + worker),
       queue.range(keys.paused),
+      settings.refresh(),
     ]);
     if (own === null) throw lostError(keys.what);
     const after = pause.revision;

@@ -25,7 +25,7 @@ export function newWorkerName(options: WorkOptions): string {
   const name = randomName();
   const endingIn = (end: string): string => name.slice(0, -end.length) + end;
   if (prefetchOf(options) > 0) return endingIn(WORKER_NAME_ENDS.prefetch);
-  if (options.globalConcurrency !== undefined) return endingIn(WORKER_NAME_ENDS.globalConcurrency);
+  if (options.globalConcurrency) return endingIn(WORKER_NAME_ENDS.globalConcurrency);
   return Object.values(WORKER_NAME_ENDS).some((end) => name.endsWith(end)) ? endingIn('0') : name;
 }
 

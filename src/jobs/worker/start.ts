@@ -1,16 +1,11 @@
 import { simulator } from '../../io/index.ts';
 import { check, checkOptions, FUNCTION, type RecipeContext } from '../../work/index.ts';
 import type { Keys } from '../format/index.ts';
-import type { Kept } from '../producer/options.ts';
 import type { WithProducer } from '../producer/shared-producer.ts';
-import type {
-  JobHandler,
-  JobHandlers,
-  QueueWorker,
-  WorkerContext,
-  WorkOptions,
-} from '../run/context.ts';
-import { checkWorkOptions, keptOptionsCheck, refuseMisplaced } from '../run/ignored-options.ts';
+import { nameOfQueue } from '../records/queue-object.ts';
+import type { SettingsChanges } from '../records/settings.ts';
+import type { JobHandler, JobHandlers, QueueWorker, WorkOptions } from '../run/context.ts';
+import { checkWorkOptions, refuseMisplaced } from '../run/ignored-options.ts';
 import { HANDLERS, RATE_RULES, WORK_RULES } from '../run/rules.ts';
 import { type WorkerHandle, work } from './worker.ts';
 
@@ -20,12 +15,12 @@ interface QueueParts extends RecipeContext {
   readonly keys: Keys;
   readonly withProducer: WithProducer;
   /** The options of the queue object. */
-  readonly defaults: Kept;
+  readonly kept: Pick<SettingsChanges, 'keepMs' | 'keepHistory'>;
 }
 
 /** See `Queue.work`. A wrong argument rejects the result. */
 export function startWorker(
-  { withProducer, defaults, ...context }: QueueParts,
+  { withProducer, kept, ...context }: QueueParts,
   watched: WatchedQueue,
   handlers: JobHandler | JobHandlers,
   given: WorkOptions,
@@ -38,7 +33,7 @@ export function startWorker(
     check(`${what}: handler`, handlers, isMap ? HANDLERS : FUNCTION);
     refuseMisplaced(what, given, 'work');
     checkOptions(what, given, WORK_RULES);
-    if (given.rate !== undefined) checkOptions(`${what}: rate`, given.rate, RATE_RULES);
+    if (given.rate) checkOptions(`${what}: rate`, given.rate, RATE_RULES);
     checkWorkOptions(what, given);
     const byName = typeof handlers === 'function' ? null : new Map(Object.entries(handlers));
     const dispatch: JobHandler = (job, tools) =>
@@ -48,15 +43,18 @@ export function startWorker(
       typeof handlers === 'function' ? handlers : dispatch,
     );
     const names = byName && new Set(byName.keys());
-    await withProducer(async ({ workers, replacedDefaults }) => {
-      const checkKept = keptOptionsCheck(what, defaults, replacedDefaults);
-      const watchCall: WorkerContext['watchCall'] = (taken, call) => {
-        checkKept(taken.job);
-        return call();
-      };
+    const { globalConcurrency, rate, failureQueue: target } = given;
+    const changes = {
+      ...kept,
+      failureQueue: target && nameOfQueue(`${what}: failureQueue`, target, context.clerk),
+      globalConcurrency,
+      rate: rate && { jobs: rate.jobs, perMs: rate.perMs },
+    };
+    const own = { changes, isStored: false };
+    await withProducer(async ({ workers }) => {
       workers.add(handle);
       try {
-        await work({ ...context, handler, watchCall, ...(names && { names }), options }, handle);
+        await work({ ...context, handler, own, ...(names && { names }), options }, handle);
       } finally {
         workers.delete(handle);
       }

@@ -33,6 +33,7 @@ import { type FairTake, FairTakes } from '../run/fair-takes.ts';
 import { HandlerScheduler } from '../run/handler-scheduler.ts';
 import { Slots } from '../run/slots.ts';
 import { StallMonitor } from '../run/stall-monitor.ts';
+import { type OwnSettings, WorkerSettings } from '../run/worker-settings.ts';
 import { DeadlockSearches } from '../steps/deadlock-search.ts';
 import { giveBack, giveBackAll } from '../transitions/moves.ts';
 import { BackoffMonitor } from './backoff-monitor.ts';
@@ -63,7 +64,9 @@ const PREFETCH_CHECK_MS = 250;
 /** After an outage, workers leave each other this long to give their jobs back. */
 const RECOVERY_DELAY_MS = 3_000;
 
-type WorkerSetup = Omit<WorkerContext, 'worker' | 'signal'>;
+interface WorkerSetup extends Omit<WorkerContext, 'worker' | 'signal' | 'settings'> {
+  readonly own: OwnSettings;
+}
 
 /** Leads to the worker of one call of `work`, which is replaced with its lease. */
 export interface WorkerHandle {
@@ -85,7 +88,7 @@ export async function work(setup: WorkerSetup, handle: WorkerHandle): Promise<vo
       const followsOutage: boolean = worker?.metOutage === true;
       const name = newWorkerName(options);
       key = new LeasedKey(setup, { key: keys.workers + name, lease, ownsLease: true });
-      worker = new Worker({ ...setup, worker: name }, key);
+      worker = new Worker(setup, name, key);
       handle.present = worker;
       return await worker.work(followsOutage);
     } catch (error) {
@@ -112,6 +115,8 @@ class Worker {
   readonly #context: WorkerContext;
   /** `followRole` watches this key, so it needs no checks of its own. */
   readonly #key: LeasedKey;
+  readonly #own: OwnSettings;
+  readonly #settings: WorkerSettings;
   readonly #services: RunServices;
   readonly #fetcher: JobFetcher;
   readonly #limit: GlobalLimit;
@@ -142,9 +147,15 @@ class Worker {
   #failure: { readonly error: unknown } | null = null;
   #wake = (): void => {};
 
-  constructor(setup: Omit<WorkerContext, 'signal'>, key: LeasedKey) {
+  constructor({ own, ...setup }: WorkerSetup, worker: string, key: LeasedKey) {
     const { lease } = key;
-    const context = { ...setup, signal: this.#ending.signal };
+    const { signal } = this.#ending;
+    this.#own = own;
+    this.#settings = new WorkerSettings({ ...setup, signal }, own, {
+      onChange: () => this.#useSettings(),
+      spawn: (task) => this.#spawn(task),
+    });
+    const context = { ...setup, worker, signal, settings: this.#settings };
     const keepAlive = () =>
       this.#guard(context.clerk.leases.keepAlive(lease.id, withoutTimeout(context.signal)));
     this.#context = context;
@@ -174,7 +185,7 @@ class Worker {
     const backoffs = new BackoffMonitor(context);
     this.#slots = new Slots(context, {
       promised: () =>
-        this.#prefetch === 0 && this.#isTaking ? this.#requested + this.#buffer.jobs.length : 0,
+        !this.#takesAhead && this.#isTaking ? this.#requested + this.#buffer.jobs.length : 0,
       hasNewJobs: () =>
         this.#isTaking &&
         (this.#buffer.jobs.length > 0 ||
@@ -210,13 +221,30 @@ class Worker {
    * jobs would otherwise gather in the process that adds them. False if it takes nothing.
    */
   takeIfIdle(): boolean {
-    if (this.#context.options.takeOwnJobs !== true) return false;
+    if (this.#context.options.takeOwnJobs !== true || this.#isLimited) return false;
     const jobs = this.#runs.size + this.#buffer.jobs.length + this.#requested;
     if (jobs > 0 || this.#fetcher.mayHaveJobs || !this.#isTaking) return false;
     this.#fetcher.mayHaveJobs = true;
     this.#followsAdd = true;
     this.#wake();
     return true;
+  }
+
+  /** Such a limit counts each job at its start, so it switches off the early takes. */
+  get #isLimited(): boolean {
+    const { globalConcurrency, rate } = this.#settings.present;
+    return (globalConcurrency ?? rate) !== undefined;
+  }
+
+  get #takesAhead(): boolean {
+    return this.#prefetch > 0 && !this.#isLimited;
+  }
+
+  #useSettings(): void {
+    const { globalConcurrency, rate } = this.#settings.present;
+    Object.assign(this.#context.options, { globalConcurrency, rate });
+    this.#fetcher.useLimits();
+    this.#wake();
   }
 
   get #isTaking(): boolean {
@@ -263,9 +291,15 @@ class Worker {
     const { signal } = context;
     const key = this.#key;
     const { stopping } = this.#services;
-    const { graceMs = QUEUE_LIMITS.graceMs, failureQueue } = context.options;
+    const { graceMs = QUEUE_LIMITS.graceMs } = context.options;
     key.lost.throwIfAborted();
-    await checkFailureQueue(context, (task) => this.#spawn(task));
+    // A wrong failureQueue must not be stored, because it would stop the other workers too.
+    const given = this.#own.isStored ? null : this.#own.changes.failureQueue;
+    if (given) await checkFailureQueue(context, given);
+    await this.#settings.refresh();
+    this.#useSettings();
+    const { failureQueue } = this.#settings.present;
+    if (failureQueue && failureQueue !== given) await checkFailureQueue(context, failureQueue);
 
     const names = listedNames(context);
     const value = encode({ holder: processName(), graceMs, names, failureQueue });
@@ -277,6 +311,7 @@ class Worker {
     this.#spawn(this.#lost.followCancels(key.token, stopping, (task) => this.#spawn(task)));
     this.#spawn(recordLongRuns(context, key.lease.id, () => this.#runs.keys()));
     this.#spawn(this.#checkRuns());
+    this.#spawn(this.#settings.follow());
     if (this.#prefetch > 0) this.#spawn(this.#checkPrefetched());
     await this.#guard(this.#takeJobs());
     await Promise.all(this.#runs.values());
@@ -329,7 +364,7 @@ class Worker {
       // Suspects come in rows.
       const size = followsSuspect ? 1 : limit;
       if (this.#services.room.isShort) await this.#takeBegunWork(size);
-      else if (this.#prefetch === 0 || followsSuspect) await this.#take(size);
+      else if (!this.#takesAhead || followsSuspect) await this.#take(size);
       else this.#spawn(this.#take(limit));
       followsSuspect = false;
     }
@@ -356,7 +391,7 @@ class Worker {
   #nextTakeSize(): number {
     const { mayHaveJobs, hasBacklog } = this.#fetcher;
     if (!mayHaveJobs || (this.#requested > 0 && !hasBacklog)) return 0;
-    const ahead = this.#buffer.wantedSize();
+    const ahead = this.#takesAhead ? this.#buffer.wantedSize() : 0;
     const room = this.#freeHandlers() + ahead - this.#buffer.jobs.length - this.#requested;
     return room < Math.min(MOVED_JOBS_MAX, ahead / 2) ? 0 : Math.min(room, MOVED_JOBS_MAX);
   }
@@ -377,6 +412,7 @@ class Worker {
   async #take(limit: number, planned: FairTake | null = null): Promise<void> {
     // The take follows the completions in the same message, so both share a sync.
     this.#services.completions.flush();
+    this.#settings.beforeTake();
     this.#requested += limit;
     const fair = planned ?? (this.#fair.isDue ? await this.#fair.plan(limit) : null);
     const jobs = (await this.#fetcher.take(limit, fair)).map((entry) => this.#jobAt(entry));

@@ -2,6 +2,7 @@ import { afterAll, beforeAll, onTestFinished, vi } from 'vitest';
 import type { Clerk } from '../../client/index.ts';
 import { jobOf, Keys, type Located } from '../../jobs/format/index.ts';
 import type { WorkerContext } from '../../jobs/run/context.ts';
+import { WorkerSettings } from '../../jobs/run/worker-settings.ts';
 import { Members } from '../../server/testing/members.ts';
 import { contextOf } from '../../work/context.ts';
 import { queue } from '../index.ts';
@@ -40,14 +41,14 @@ export async function queueScene(clerk: Clerk) {
   const [keys, jobs] = [new Keys('q'), queue(clerk, 'q', { keepHistory: true })];
   const { signal } = new AbortController();
   const options = { onError() {} };
+  const base = { ...contextOf('queue', clerk), keys, signal };
+  const listener = { onChange() {}, spawn() {} };
   const context: WorkerContext = {
-    ...contextOf('queue', clerk),
-    keys,
+    ...base,
     handler() {},
-    watchCall: (_, call) => call(),
+    settings: new WorkerSettings(base, { changes: {}, isStored: true }, listener),
     options,
     worker: 'w',
-    signal,
   };
   const keysIn = async (prefix: string): Promise<string[]> =>
     (await clerk.range({ prefix })).entries.map(({ key }) => key);

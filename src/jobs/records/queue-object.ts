@@ -1,0 +1,35 @@
+import { KvError } from '../../api/index.ts';
+import type { Clerk } from '../../client/index.ts';
+import { equalBytes } from '../../lib/index.ts';
+import { NAME, type Rule } from '../../work/index.ts';
+
+/* An option that names another queue also takes that queue's object, which carries its types. */
+
+const ADDRESS = Symbol.for('quorate.queue');
+
+interface Address {
+  readonly name: string;
+  readonly namespace: Uint8Array;
+}
+
+export const QUEUE: Rule = {
+  expected: `${NAME.expected}, or the result of queue(clerk, name)`,
+  accepts: (given) => NAME.accepts(given) || Object(given)[ADDRESS] !== undefined,
+};
+
+/** The part of a queue object that `nameOfQueue` finds. */
+export function queueAddress({ prefix }: Clerk, name: string): object {
+  return { [ADDRESS]: { name, namespace: prefix } satisfies Address };
+}
+
+/**
+ * `given` must fit `QUEUE`.
+ * @throws KvError INVALID_ARGUMENT for a queue in another namespace than the clerk's.
+ */
+export function nameOfQueue(what: string, given: string | object, { prefix }: Clerk): string {
+  if (typeof given === 'string') return given;
+  const { name, namespace }: Address = Object(given)[ADDRESS];
+  if (equalBytes(namespace, prefix)) return name;
+  const said = `the queue ${JSON.stringify(name)} is in another namespace; use one clerk for both`;
+  throw new KvError('INVALID_ARGUMENT', `${what}: ${said}`);
+}

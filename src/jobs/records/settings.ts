@@ -1,0 +1,106 @@
+import type { Condition, Entry, Step } from '../../client/index.ts';
+import {
+  encode,
+  ifReadable,
+  type Keys,
+  type QueueSettings,
+  type StoredJob,
+  settingsOf,
+} from '../format/index.ts';
+import { QUEUE_LIMITS } from './limits.ts';
+import type { Access } from './lookup.ts';
+
+/*
+ * One key holds the options on which all processes of a queue must agree. `work` stores those that
+ * it is given, and each worker follows the key (run/worker-settings.ts). Producers never read it.
+ *
+ * The key stays when its last setting is removed. So a missing key means that the queue was
+ * deleted, or that no worker has had a setting.
+ */
+
+export const SETTING_NAMES = [
+  'keepMs',
+  'keepHistory',
+  'failureQueue',
+  'globalConcurrency',
+  'rate',
+] as const;
+
+/** Null removes a setting, and undefined leaves it. */
+export type SettingsChanges = {
+  readonly [Name in keyof QueueSettings]?: QueueSettings[Name] | null | undefined;
+};
+
+/** A producer's choice. Undefined leaves an option to the queue. */
+export interface Kept {
+  readonly keepMs?: number | undefined;
+  readonly keepHistory?: boolean | undefined;
+}
+
+/** An unreadable key counts as empty, so that it prevents no cancel. `work` reports it. */
+export async function readSettings(queue: Access): Promise<QueueSettings> {
+  const entry = await queue.get(queue.keys.settings);
+  return (entry && ifReadable(() => settingsOf(queue.keys, entry))) ?? {};
+}
+
+/** The write that changes the key `entry`. Null if the changes would leave all as it is. */
+export function settingsWrite(
+  keys: Keys,
+  entry: Entry | null,
+  changes: SettingsChanges,
+): { compares: Condition[]; success: Step[] } | null {
+  const old = entry === null ? {} : settingsOf(keys, entry);
+  const settings: Record<string, unknown> = { ...old };
+  for (const name of SETTING_NAMES) {
+    if (changes[name] === null) delete settings[name];
+    else if (changes[name] !== undefined) settings[name] = changes[name];
+  }
+  if (JSON.stringify(settings) === JSON.stringify(old)) return null;
+  return {
+    compares: [{ key: keys.settings, modRevision: entry?.modRevision ?? 0 }],
+    success: [
+      { put: keys.settings, value: encode({ settings }) },
+      // No worker has this name. The step lets a full store recognise a worker's write.
+      { delete: `${keys.workers}${'0'.repeat(15)}/` },
+    ],
+  };
+}
+
+/** A job's fields for a producer's choice. `given` names only what the others do not show. */
+export function keptFields(
+  { keepMs, keepHistory }: Kept,
+  hasGivenId: boolean,
+): Pick<StoredJob, 'keepMs' | 'keepHistory' | 'given'> {
+  const given: ('id' | keyof Kept)[] = [];
+  if (hasGivenId && keepMs === undefined) given.push('id');
+  if (keepMs === QUEUE_LIMITS.keepMs) given.push('keepMs');
+  if (keepHistory === false) given.push('keepHistory');
+  return {
+    keepMs: keepMs ?? QUEUE_LIMITS.keepMs,
+    keepHistory: keepHistory || undefined,
+    given: given.length > 0 ? given : undefined,
+  };
+}
+
+/** The inverse of `keptFields`. */
+export function keptOf(job: StoredJob): Kept {
+  const { keepMs, keepHistory } = job;
+  return {
+    keepMs: keepMs !== QUEUE_LIMITS.keepMs || wasGiven(job, 'keepMs') ? keepMs : undefined,
+    keepHistory: keepHistory ?? (wasGiven(job, 'keepHistory') ? false : undefined),
+  };
+}
+
+export function wasGiven({ given }: StoredJob, option: 'id' | keyof Kept): boolean {
+  return Array.isArray(given) && given.includes(option);
+}
+
+/** The producer's choice wins, so that one `add` can keep its data out of the history. */
+export function keepsHistory(job: StoredJob, settings: QueueSettings): boolean {
+  return (keptOf(job).keepHistory ?? settings.keepHistory) === true;
+}
+
+/** The longer of the producer's and the queue's `keepMs`. Null if neither has one. */
+export function chosenKeepMs(job: StoredJob, settings: QueueSettings): number | null {
+  return Math.max(keptOf(job).keepMs ?? 0, settings.keepMs ?? 0) || null;
+}

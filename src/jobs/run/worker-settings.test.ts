@@ -1,0 +1,49 @@
+import { expect, onTestFinished, test } from 'vitest';
+import { queueScene, sharedMember } from '../../recipes/testing/races.ts';
+import { startServer } from '../../server/index.ts';
+import { queue } from '../queue.ts';
+import { GlobalLimit } from '../worker/global-limit.ts';
+import { JobFetcher } from '../worker/job-fetcher.ts';
+import { recordError } from './failed-runs.ts';
+
+/* The workers of these scenes have no watch, like one whose watch lags. */
+
+const newClerk = sharedMember();
+
+test('a worker takes no job under outdated settings', async () => {
+  const { clerk, context, keys } = await queueScene(newClerk());
+  const listener = { draining: context.signal, onJobs() {}, onPaused() {}, onError() {} };
+  const fetcher = new JobFetcher(context, new GlobalLimit(context, Object({ spare: 0 })), listener);
+  await clerk.put(`${keys.workers}w`, '');
+  await clerk.put(keys.settings, '{"v":1,"settings":{"keepHistory":true}}');
+  expect(await fetcher.take(1, null)).toEqual([]);
+  expect(await fetcher.take(1, null)).toHaveLength(1);
+});
+
+test('a failure adds its job to a failureQueue that was stored after the take', async () => {
+  const { clerk, context, keys, take } = await queueScene(newClerk());
+  const taken = await take();
+  await clerk.put(keys.settings, '{"v":1,"settings":{"failureQueue":"failures"}}');
+  await recordError(context, taken, new Error('503'), 'final');
+  expect(await queue(clerk, 'failures').counts()).toMatchObject({ ready: 1 });
+});
+
+test('above half of the quota, a given id gets ten minutes, and a keepMs still holds', async () => {
+  const urls = ['http://127.0.0.1:0'];
+  const ports = { listenClientUrls: urls, listenPeerUrls: urls };
+  const server = await startServer({ dataDir: { memory: true }, quotaBytes: 2 ** 22, ...ports });
+  onTestFinished(() => server.close());
+  const clerk = await server.clerk();
+  const jobs = queue(clerk, 'q');
+  const hoursOf = async (id: string, options = {}): Promise<number> => {
+    const stop = new AbortController();
+    await jobs.add(1, { id, ...options });
+    await jobs.work(() => stop.abort(), { signal: stop.signal });
+    const lease = (await clerk.getEntry(`queue/q/id/${id}`))?.lease ?? 0n;
+    return Math.floor(Number((await clerk.leases.timeToLive(lease))?.remainingMs) / 3_500_000);
+  };
+  expect(await hoursOf('before')).toBeGreaterThanOrEqual(24);
+  for (let at = 0; at < 40; at++) await clerk.put(`filler/${at}`, 'x'.repeat(60_000));
+  await expect.poll(() => hoursOf(crypto.randomUUID()), { timeout: 20_000 }).toBe(0);
+  expect(await hoursOf('chosen', { keepMs: 86_400_000 })).toBeGreaterThanOrEqual(24);
+});
