@@ -30,12 +30,6 @@ export const WARNINGS = {
       'the other one holds.',
     advice: 'Install the same version of `quorate` and `quorate-client`.',
   },
-  QUORATE_QUEUE_MISMATCH: {
-    cause:
-      'Another producer or worker of a queue has used other options, so an option of yours has ' +
-      'no effect on its jobs.',
-    advice: 'Give the option in the place that the message names.',
-  },
   QUORATE_RECIPE_FAILED: {
     cause:
       'Background work has met an error, and there is no caller to throw it to. For example, a ' +

@@ -3,6 +3,7 @@ import { beforeCommit, runOutside } from '../client/internal.ts';
 import { check, checkOptions, contextOf, NAME, type Rules, SIGNAL } from '../work/index.ts';
 import {
   cancelJob,
+  changeJobPriority,
   discardJob,
   type RescheduleOptions,
   type RetryOptions,
@@ -65,6 +66,7 @@ import {
   DEDUPLICATION_RULES,
   DELAY,
   LIST_RULES,
+  NEW_PRIORITY,
   PAGE_RULES,
   QUEUE_RULES,
   RESCHEDULE_RULES,
@@ -198,6 +200,15 @@ export interface Queue<Data = unknown, Result = unknown, D extends ValueAs = 'te
    * @throws KvError INVALID_ARGUMENT if such a sleep would stay as it is, and `delayMs` is above 0.
    */
   reschedule(id: string, delayMs: number, options?: RescheduleOptions): Promise<boolean>;
+  /**
+   * Gives a ready, waiting or delayed job another priority, or none with null. The job keeps its
+   * events, steps, `key` and delay. False for any other job, also while it runs or waits in its
+   * worker's memory.
+   * @throws KvError INVALID_ARGUMENT for a job whose group has no `groupConcurrency`.
+   * @example
+   * await jobs.changePriority('order-7', 1);
+   */
+  changePriority(id: string, priority: number | null, options?: CallOptions): Promise<boolean>;
   /** Workers take no more jobs until `resume`. False if the queue was paused already. */
   pause(options?: CallOptions): Promise<boolean>;
   /** Lets workers take jobs again. False if the queue was not paused. */
@@ -393,6 +404,12 @@ function operatorsMethods(clerk: Clerk, keys: Keys): OperatorsMethods {
       const store = storeFor('reschedule', given, RESCHEDULE_RULES);
       check(`${keys.what}: reschedule: delayMs`, delayMs, DELAY);
       return await rescheduleJob(store, keys, id, delayMs, given);
+    },
+    async changePriority(id, priority, given = {}) {
+      check(`${keys.what}: changePriority: id`, id, NAME);
+      check(`${keys.what}: changePriority: priority`, priority, NEW_PRIORITY);
+      const store = storeFor('changePriority', given, CALL_RULES);
+      return await changeJobPriority(new Access(store, keys, given), id, priority);
     },
     async list(state, given = {}) {
       check(`${keys.what}: list: state`, state, STATE);

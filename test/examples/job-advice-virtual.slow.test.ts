@@ -10,21 +10,6 @@ function pageOf(name: string): string {
   return readFileSync(new URL(`../../docs/${name}.md`, import.meta.url), 'utf8');
 }
 
-test('a job that is cancelled and added again has lost its events, as the manual warns', () =>
-  withJob(async ({ jobs, work, end }) => {
-    await jobs.send('a', 'paid');
-    await jobs.cancel('a');
-    await jobs.add(1, { id: 'a', priority: 1 });
-    work(workflow((_, { waitFor }) => waitFor('paid', { timeoutMs: 100 })));
-    expect(await end()).toBeNull();
-    const paragraphs = pageOf('manual/JOBS').split('\n\n');
-    const advice = paragraphs.find((text) => text.includes('cancel the job and add it again'));
-    expect(advice).toContain('Never do this to a job that gets [events]');
-    expect(pageOf('manual/FROM-BULLMQ')).toMatch(
-      /`changePriority`.*Never do this to a job that gets/,
-    );
-  }));
-
 test('an event without data gives true', () =>
   withJob(async ({ jobs, work, end }) => {
     await jobs.send('a', 'bare');

@@ -57,6 +57,7 @@ import {
   along,
   cancel,
   cancelLost,
+  changePriority,
   type Move,
   remove,
   reschedule,
@@ -232,6 +233,24 @@ function openWaitsOf(rows: JobRows) {
       return row.dueMs === undefined || hasEnded ? [] : { section, name, row };
     }),
   );
+}
+
+/** See `Queue.changePriority`. */
+export function changeJobPriority(
+  queue: Access,
+  id: string,
+  priority: number | null,
+): Promise<boolean> {
+  const { keys } = queue;
+  return changePending(queue, id, async ({ place }) => {
+    if (place === null) return null;
+    if (priority !== null && orderedGroupOf(place.job) !== null) {
+      const said = `a priority would break the order of the group of job ${JSON.stringify(id)}`;
+      throw keys.invalid(`changePriority: ${said}; add such jobs with a groupConcurrency`);
+    }
+    if (stateOf(keys, place.entry.key) === 'running') return null;
+    return changePriority(keys, place, priority, Date.now());
+  });
 }
 
 /** False if the job is not pending, or if there is no move for it. */

@@ -5,7 +5,7 @@ import { hasCode } from '../../work/index.ts';
 import {
   jobOf,
   nameOf,
-  orderOf,
+  placeOf,
   priorityOf,
   QUEUES,
   rankOf,
@@ -193,7 +193,7 @@ async function* nextReady({ store, keys, calls }: Access): AsyncGenerator<Entry>
     let priority: number | null = null;
     for await (const entry of store.scan({ prefix: keys.ready, from }, { ...calls, limit })) {
       yield entry;
-      priority = priorityOf(orderOf(entry.key));
+      priority = priorityOf(placeOf(entry.key));
     }
     if (priority === null || seeks > SAMPLED_JOBS) return;
     from = keys.ready + (seeks < SAMPLED_JOBS ? `${rankOf(priority)}~` : '0');

@@ -1,5 +1,5 @@
 import type { Entry } from '../../client/index.ts';
-import { afterFolder, orderOf, priorityOf } from '../format/index.ts';
+import { afterFolder, placeOf, priorityOf } from '../format/index.ts';
 import { type Access, type JobState, PARALLEL_READS, prefixOf } from '../records/lookup.ts';
 
 /*
@@ -64,7 +64,7 @@ export async function* newestJobs(
 
 async function hasPriorities(queue: Access): Promise<boolean> {
   for await (const { key } of queue.scan(queue.keys.ready, { keysOnly: true, limit: 1 }))
-    return priorityOf(orderOf(key)) !== null;
+    return priorityOf(placeOf(key)) !== null;
   return false;
 }
 

@@ -94,7 +94,7 @@ async function oldestRuns({ queue, tolerate }: Survey): Promise<{ key: string; r
     );
     const taken = older.size === 0 ? [] : queue.scan(prefix, { keysOnly: true, limit: keysLeft });
     for await (const { key, modRevision } of taken) {
-      const run = older.get(key);
+      const run = older.get(prefix + orderOf(key));
       if (run?.revision === modRevision) oldest.push({ key, run });
       keysLeft--;
     }

@@ -32,6 +32,8 @@ export {
   Keys,
   NEVER_MS,
   orderOf,
+  placeFor,
+  placeOf,
   priorityOf,
   QUEUES,
   rankOf,

@@ -166,6 +166,25 @@ export function orderOf(key: string): string {
   return key.slice(key.lastIndexOf('/') + 1);
 }
 
+/**
+ * The end of a job's key below `ready`, `line` or `taken`, by which it sorts. That is its order,
+ * unless its priority was changed. The order names the job's steps and its `key`, so it stays, and
+ * a part with the new priority precedes it. No group ends with `%`, because `segment` escapes that.
+ */
+export function placeFor(
+  order: string,
+  { priority }: { readonly priority?: number | null | undefined },
+): string {
+  if (priority === undefined) return order;
+  return `${rankOf(priority ?? undefined)}${order.replace(/^\+\d+-/, '')}%/${order}`;
+}
+
+/** The part of a key that `placeFor` has made. */
+export function placeOf(key: string): string {
+  const last = key.lastIndexOf('/');
+  return key.slice((key[last - 1] === '%' ? key.lastIndexOf('/', last - 1) : last) + 1);
+}
+
 /** The start of the orders with this priority. It sorts before all orders without one. */
 export function rankOf(priority: number | undefined): string {
   return priority === undefined ? '' : `+${String(priority).padStart(PRIORITY_DIGITS, '0')}-`;

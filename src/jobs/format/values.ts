@@ -21,6 +21,8 @@ export interface StoredJob {
   /** The data have a row of their own. See `records/separate-data.ts`. */
   readonly hasSeparateData?: true | undefined;
   readonly name?: string | undefined;
+  /** It replaces the priority in the job's order. Null stands for none. See `placeFor`. */
+  readonly priority?: number | null | undefined;
   /** These replace the worker's options. */
   readonly policy?: JobPolicy | undefined;
   /** With this, `group` is one of the group's lanes, or null. See `records/lanes.ts`. */
@@ -189,6 +191,7 @@ interface Kept {
 /** The fields of a pending job's status that lead to its key. */
 export interface Whereabouts {
   readonly order?: string;
+  readonly priority?: number | null | undefined;
   readonly group?: string | undefined;
   readonly dueMs?: number | undefined;
 }
@@ -318,13 +321,14 @@ export function countsOf({ attempts, runs = 0 }: Counted): Pick<JobStatus, 'atte
 
 /** The value of `id/ID` for a job that waits or runs. */
 export function pendingStatus(job: StoredJob, order: string): string {
-  const { group, dueMs, error, progress } = job;
+  const { group, priority, dueMs, error, progress } = job;
   const last = error === undefined ? null : { error };
   return encode({
     state: 'pending',
     ...countsOf(job),
     ...last,
     order,
+    priority,
     group: group ?? undefined,
     dueMs,
     progress,
@@ -366,6 +370,7 @@ export function storedStatusOf(keys: Keys, row: Row): JobStatus & Whereabouts & 
 export function statusOf(keys: Keys, row: Row): JobStatus {
   const {
     order: _order,
+    priority: _priority,
     group: _group,
     dueMs: _dueMs,
     history: _history,

@@ -1,9 +1,8 @@
 import type { Condition } from '../../client/index.ts';
-import { backoffMs, type Clock, sleep, warnOnce } from '../../io/index.ts';
+import { backoffMs, type Clock, sleep } from '../../io/index.ts';
 import {
   type Keys,
   type Located,
-  orderOf,
   pointedIdOf,
   priorityOf,
   runsOf,
@@ -12,8 +11,9 @@ import {
 import { LOOK_PAUSE } from '../records/changes.ts';
 import { givenGroup, lacksLane, orderedGroupOf, withoutLane } from '../records/lanes.ts';
 import { type Access, findJob, stateOf } from '../records/lookup.ts';
+import { keptFields, keptOf, wasGiven } from '../records/settings.ts';
 import { RACE_TRIES_MAX } from '../records/writes.ts';
-import { type Move, replace } from '../transitions/moves.ts';
+import { type Move, overrideOf, replace } from '../transitions/moves.ts';
 import { DEFERRAL_PAUSE } from '../transitions/wait-reason.ts';
 import type { NewJob } from './tx-adds.ts';
 
@@ -28,8 +28,9 @@ export interface Deduplication {
   readonly id: string;
   /**
    * The last data win. A job that has not begun gets the new data, name, delay and retry options,
-   * and keeps the others. A job that has begun gets one successor. It excludes the `id` of `add`,
-   * and a transaction can replace a key once. Default: false.
+   * and each other option that you give. Another group is refused. A job that has begun gets one
+   * successor. It excludes the `id` of `add`, and a transaction can replace a key once. Default:
+   * false.
    */
   readonly replace?: boolean;
   /**
@@ -82,7 +83,7 @@ export async function planAdd(
     return await planAdd(request, fresh, given, looks + 1);
   }
   if (isTaken || runsOf(job) > 0) return { type: 'add', condition, after: job.id };
-  warnOfKeptOptions(keys, place, fresh);
+  checkGroup(keys, job, fresh);
   const own = {
     key: txKeys.root + entry.key.slice(keys.root.length),
     modRevision: entry.modRevision,
@@ -94,30 +95,17 @@ export async function planAdd(
   };
 }
 
-/** A replaced job stays where it is, so an edit cannot change some of its options. */
-function warnOfKeptOptions(keys: Keys, { entry, job }: Located, fresh: NewJob): void {
-  const priority = priorityOf(fresh.rank);
-  const group = givenGroup(fresh.job);
-  const { keepMs, keepHistory } = fresh.kept;
-  const { limit, dueMs } = fresh.job;
-  const warn = (said: string): void =>
-    warnOnce('QUORATE_QUEUE_MISMATCH', `${keys.what}: add: ${said}`);
-  const differs = {
-    priority: priority !== null && priority !== priorityOf(orderOf(entry.key)),
-    group: group !== null && group !== givenGroup(job),
-    groupConcurrency: limit !== undefined && limit.concurrency !== job.limit?.concurrency,
-    keepMs: keepMs !== undefined && keepMs !== job.keepMs,
-    keepHistory: keepHistory !== undefined && keepHistory !== (job.keepHistory === true),
-  };
-  for (const [option, isIgnored] of Object.entries(differs)) {
-    const said = `${option} has no effect on the pending job that deduplication.replace updates`;
-    if (isIgnored) warn(`${said}. Give it to the first add of that key`);
-  }
-  if (dueMs !== undefined && orderedGroupOf(job) !== null) {
-    const said = 'delayMs has no effect on the pending job that deduplication.replace updates';
-    const advice = 'Give the first add of that key no group, or also a groupConcurrency';
-    warn(`${said}, because its group keeps the order. ${advice}`);
-  }
+/** A replaced job stays in its group. @throws KvError INVALID_ARGUMENT if the edit cannot. */
+function checkGroup(keys: Keys, old: StoredJob, { job, rank }: NewJob): void {
+  const group = givenGroup(job);
+  const isOther =
+    group === null
+      ? orderedGroupOf(old) !== null && (job.dueMs !== undefined || rank !== '')
+      : group !== givenGroup(old) || orderedGroupOf(job) !== orderedGroupOf(old);
+  if (!isOther) return;
+  const said = `deduplication.replace cannot change the group of job ${JSON.stringify(old.id)}`;
+  const advice = 'give each add of that key the same group, or cancel that job first';
+  throw keys.invalid(`add: ${said}, or whether it keeps that group's order; ${advice}`);
 }
 
 /** A successor begins as delayed, so that edits can replace it. Its predecessor wakes it. */
@@ -150,5 +138,17 @@ function replacing(
   if (lacksLane(old)) dueMs ??= nowMs;
   const isReplaced = (isGrouped && dueMs !== undefined) || undefined;
   const changes = { name, policy, trace, dueMs, isReplaced, deferrals: kept.deferrals };
-  return replace(keys, { entry, job: old }, changes, fresh.json);
+  const options = { ...changes, ...optionsOf({ entry, job: old }, fresh) };
+  return replace(keys, { entry, job: old }, options, fresh.json);
+}
+
+/** The job keeps those of these options that the edit does not give. */
+function optionsOf({ entry, job: old }: Located, { job, rank, kept }: NewJob) {
+  const was = keptOf(old);
+  const { keepMs = was.keepMs, keepHistory = was.keepHistory } = kept;
+  return {
+    ...keptFields({ keepMs, keepHistory }, wasGiven(old, 'id')),
+    priority: rank === '' ? old.priority : overrideOf(entry.key, priorityOf(rank)),
+    limit: job.limit ?? old.limit,
+  };
 }

@@ -108,6 +108,7 @@ const CALLS: Record<
   inspect: (jobs, limit) => jobs.inspect('taken', limit),
   cancel: (jobs, limit) => jobs.cancel('taken', limit),
   reschedule: (jobs, limit) => jobs.reschedule('taken', 1, limit),
+  changePriority: (jobs, limit) => jobs.changePriority('taken', 1, limit),
   pause: (jobs, limit) => jobs.pause(limit),
   resume: (jobs, limit) => jobs.resume(limit),
   failed: (jobs, limit) => jobs.failed(limit),

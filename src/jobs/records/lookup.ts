@@ -12,6 +12,7 @@ import {
   kindOf,
   type Located,
   orderOf,
+  placeFor,
   type StoredJob,
   storedStatusOf,
   type Whereabouts,
@@ -206,7 +207,7 @@ export function workerOf(keys: Keys, takenKey: string): string {
 async function* candidates(
   queue: Access,
   id: string,
-  { state, order, group, dueMs }: JobStatus & Whereabouts,
+  { state, order, priority, group, dueMs }: JobStatus & Whereabouts,
 ): AsyncGenerator<Entry> {
   const { keys } = queue;
   const read = async (key: string) => (await queue.range(key)).entries;
@@ -215,8 +216,9 @@ async function* candidates(
   if (state !== 'pending') return;
   if (order !== undefined) {
     if (dueMs !== undefined) yield* await read(keys.dueAt(dueMs) + order);
-    if (group !== undefined) yield* await read(keys.line(group) + order);
-    yield* await read(keys.ready + order);
+    const place = placeFor(order, { priority });
+    if (group !== undefined) yield* await read(keys.line(group) + place);
+    yield* await read(keys.ready + place);
     const [running, workers] = await Promise.all([
       queue.count({ prefix: keys.taken }),
       queue.count({ prefix: keys.workers }),
@@ -224,7 +226,7 @@ async function* candidates(
     if (running > workers * SEARCHED_KEYS_PER_WORKER) {
       const names: string[] = [];
       for await (const { key } of keysOf(keys.workers)) names.push(key.slice(keys.workers.length));
-      yield* (await Promise.all(names.map((name) => read(keys.takenBy(name) + order)))).flat();
+      yield* (await Promise.all(names.map((name) => read(keys.takenBy(name) + place)))).flat();
     }
     // This also finds the job of a worker that is gone.
     for await (const { key } of keysOf(keys.taken))

@@ -1,4 +1,4 @@
-import { afterFolder, type Located, orderOf, priorityOf, rankOf, runsOf } from '../format/index.ts';
+import { afterFolder, type Located, placeOf, priorityOf, rankOf, runsOf } from '../format/index.ts';
 import { MOVED_JOBS_MAX } from '../records/batches.ts';
 import { firstEntries, type WorkerContext } from './context.ts';
 
@@ -45,7 +45,7 @@ export class FairTakes {
         take === null &&
         (job.limit !== undefined || runsOf(job) + (job.deferrals ?? 0) >= POLLING_RUNS);
       if (!isReturning && this.#walk === null) continue;
-      const order = orderOf(entry.key);
+      const order = placeOf(entry.key);
       if (isReturning) {
         this.#earned = Math.min(this.#earned + EARNED_TAKES, MOVED_JOBS_MAX);
         if (this.#walk?.priority !== priorityOf(order))
@@ -77,7 +77,7 @@ export class FairTakes {
     );
     // Even if all these jobs fit into the take, the completions before it may put others first.
     if (walk !== null && front !== undefined) {
-      if (priorityOf(orderOf(front.key)) !== walk.priority) return null;
+      if (priorityOf(placeOf(front.key)) !== walk.priority) return null;
       while (walk.from < walk.to) {
         const span = { prefix: keys.ready, from: walk.from, to: walk.to };
         const page = await firstEntries(context, span, { keysOnly: true, limit });

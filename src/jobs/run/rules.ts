@@ -66,6 +66,7 @@ const JOB_RULES: Rules<JobOptions> = {
   ...RETRY_POLICY_RULES,
   jobTimeoutMs: integer(1, timerMsMax),
 };
+export const NEW_PRIORITY = orNull(integer(1, QUEUE_LIMITS.priorityMax));
 export const DEDUPLICATION_RULES: Rules<Deduplication> = {
   id: NAME,
   replace: BOOLEAN,
@@ -168,7 +169,7 @@ export const COUNTS_RULES = { ...CALL_RULES, withDone: BOOLEAN };
 export const RACE_RULES: Rules<RaceOptions> = { firstSuccess: BOOLEAN };
 export const WAIT_RULES = { timeoutMs: DELAY, nullAsUndefined: BOOLEAN };
 
-/** Null removes a stored setting. */
+/** Null removes a stored value. */
 function orNull(rule: Rule): Rule {
   return { ...rule, accepts: (given) => given === null || rule.accepts(given) };
 }

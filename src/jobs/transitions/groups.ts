@@ -1,5 +1,5 @@
 import type { Entry, Step, TxnRequest } from '../../client/index.ts';
-import { jobOf, KEY_KINDS, type Keys, kindOf, orderOf } from '../format/index.ts';
+import { jobOf, KEY_KINDS, type Keys, kindOf, placeOf } from '../format/index.ts';
 import { LARGE_JOBS_MAX } from '../records/batches.ts';
 import { markOf } from '../records/writes.ts';
 import { reorder } from './moves.ts';
@@ -62,7 +62,7 @@ export function groupRepair(keys: Keys, busyKey: string, family: Family): TxnReq
   const move = ({ key }: StoredKey, to: string): Step => reorder(keys, key, to);
   const mark = markOf(busyKey);
   if (busy === null) return { success: [mark] };
-  const [oldest, ...others] = active.sort((a, b) => (orderOf(a.key) < orderOf(b.key) ? -1 : 1));
+  const [oldest, ...others] = active.sort((a, b) => (placeOf(a.key) < placeOf(b.key) ? -1 : 1));
   if (oldest === undefined) {
     return first === null
       ? { compares: [busy, { key: { prefix: line }, version: 0 }], success: [{ delete: busy.key }] }
@@ -71,7 +71,7 @@ export function groupRepair(keys: Keys, busyKey: string, family: Family): TxnReq
   // Moving a taken job breaks its fence, so that run commits nothing.
   if (others.length > 0)
     return { success: others.slice(0, LARGE_JOBS_MAX).map((job) => move(job, line)) };
-  const isAhead = first !== null && orderOf(first.key) < orderOf(oldest.key);
+  const isAhead = first !== null && placeOf(first.key) < placeOf(oldest.key);
   if (!isAhead || oldest.key.startsWith(keys.taken)) return null;
   return { compares: [oldest, first], success: [move(oldest, line), move(first, keys.ready)] };
 }

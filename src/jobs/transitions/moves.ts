@@ -7,6 +7,9 @@ import {
   type Located,
   orderOf,
   pendingStatus,
+  placeFor,
+  placeOf,
+  priorityOf,
   runsOf,
   type StoredFailure,
   type StoredHistory,
@@ -33,6 +36,9 @@ import { lastFailureOf } from './wait-reason.ts';
  * only the caller's choices: the folder of a key, and the names of changed fields. A stored value
  * never reaches one, because anybody may have edited it.
  */
+
+/** The wall clock of a keeper may be so far ahead. */
+const CLOCK_SKEW_MS = 60_000;
 
 /** A transaction that moves one job, if its fence holds. */
 export interface Move {
@@ -65,7 +71,7 @@ export function add(keys: Keys, { group, dueMs }: StoredJob, jobs: Several): Ste
   return { put: keys.dueAt(dueMs) + jobs[0].order, value: jobs[0].value };
 }
 
-/** Gives a job the data `json`. It keeps its id, place and group. A worker frees its lane. */
+/** Gives a job the data `json`. It keeps its id, order and group. A worker frees its lane. */
 export function replace(
   keys: Keys,
   { entry, job: old }: Located,
@@ -78,17 +84,50 @@ export function replace(
     data: undefined,
   });
   const { dueMs, group } = job;
-  const folder = dueMs === undefined || group !== null ? keys.ready : keys.dueAt(dueMs);
   const value = withField(encode(job), 'data', json);
-  return stateOf(keys, entry.key) === 'waiting'
-    ? rewrite('replaceInLine', keys, { entry, job }, entry.key, value)
-    : rewrite('replace', keys, { entry, job }, folder + orderOf(entry.key), value);
+  return rewriteQueued(keys, { entry, job }, group === null ? dueMs : undefined, value);
+}
+
+/** Sorts a job that does not run by another priority. */
+export function changePriority(
+  keys: Keys,
+  { entry, job: old }: Located,
+  priority: number | null,
+  nowMs: number,
+): Move {
+  const wasDueMs = stateOf(keys, entry.key) === 'delayed' ? keys.dueMsOf(entry.key) : undefined;
+  // A keeper that has read the due job would move its key to the old place, so that key must go.
+  const dueMs = wasDueMs && wasDueMs + Number(wasDueMs <= nowMs + CLOCK_SKEW_MS);
+  const changes = { priority: overrideOf(entry.key, priority), dueMs: dueMs ?? old.dueMs };
+  const job = changed(TRANSITIONS.replace, old, changes);
+  return rewriteQueued(keys, { entry, job }, dueMs, encode(job));
+}
+
+/** The field `priority` for the job with this key. It is absent while the order says the same. */
+export function overrideOf(key: string, priority: number | null): StoredJob['priority'] {
+  return priority === priorityOf(orderOf(key)) ? undefined : priority;
+}
+
+/** A job in a line stays there. Any other one is delayed until `dueMs`, or ready without that. */
+function rewriteQueued(keys: Keys, place: Located, dueMs: number | undefined, value: string): Move {
+  const { key } = place.entry;
+  if (stateOf(keys, key) === 'waiting') {
+    const line = key.slice(0, -placeOf(key).length);
+    return rewrite('replaceInLine', keys, place, line + placeOfJob(place), value);
+  }
+  const to =
+    dueMs === undefined ? keys.ready + placeOfJob(place) : keys.dueAt(dueMs) + orderOf(key);
+  return rewrite('replace', keys, place, to, value);
+}
+
+function placeOfJob({ entry, job }: Located): string {
+  return placeFor(orderOf(entry.key), job);
 }
 
 /** Makes a waiting job ready in a lane that is free. */
 export function changeLane(keys: Keys, { entry, job: old }: Located, lane: string): Move {
   const job = changed(TRANSITIONS.changeLane, old, { group: lane });
-  const move = rewrite('changeLane', keys, { entry, job }, keys.ready + orderOf(entry.key));
+  const move = rewrite('changeLane', keys, { entry, job }, keys.ready + placeOfJob({ entry, job }));
   return along(move, [markOf(keys.busy(lane))], [{ key: keys.busy(lane), version: 0 }]);
 }
 
@@ -96,14 +135,14 @@ export function changeLane(keys: Keys, { entry, job: old }: Located, lane: strin
 export function yieldLane(keys: Keys, taken: Located, lane: string, urgent: Located): Move {
   const own = { ...taken, job: changed(TRANSITIONS.yieldLane, taken.job, {}) };
   const other = { ...urgent, job: changed(TRANSITIONS.changeLane, urgent.job, { group: lane }) };
-  const back = rewrite('yieldLane', keys, own, keys.line(lane) + orderOf(own.entry.key));
-  const ahead = rewrite('changeLane', keys, other, keys.ready + orderOf(other.entry.key));
+  const back = rewrite('yieldLane', keys, own, keys.line(lane) + placeOfJob(own));
+  const ahead = rewrite('changeLane', keys, other, keys.ready + placeOfJob(other));
   return along(back, ahead.success, ahead.compares);
 }
 
 /** Makes a due job ready. */
-export function promote(keys: Keys, key: string): Step {
-  return moveKey('promote', keys, key, keys.ready);
+export function promote(keys: Keys, key: string, job: Pick<StoredJob, 'priority'>): Step {
+  return moveKey('promote', keys, key, keys.ready, placeFor(orderOf(key), job));
 }
 
 /** Ends a job's wait before its time. */
@@ -249,7 +288,7 @@ export function cancel(
     ...forget(keys, id),
     { put: keys.cancelled + id, value, ttlMs: keepMs },
     { delete: key },
-    ...(holdsGroup ? [advance(keys, group, { stem: orderOf(key), inGroup: null })] : []),
+    ...(holdsGroup ? [advance(keys, group, { stem: placeOf(key), inGroup: null })] : []),
   ]);
 }
 
@@ -280,8 +319,9 @@ export function restore(
   // The notice of an event may be lost too, so a waiting job looks for its events again.
   const value = job.waitsFor === undefined ? null : encode(changed(TRANSITIONS.restore, job, {}));
   if (state === 'failed') return { key: lost.key, value };
-  if (job.group !== null) return { key: keys.line(job.group) + lost.order, value };
-  return { key: state === 'delayed' && value === null ? lost.key : keys.ready + lost.order, value };
+  const place = placeFor(lost.order, job);
+  if (job.group !== null) return { key: keys.line(job.group) + place, value };
+  return { key: state === 'delayed' && value === null ? lost.key : keys.ready + place, value };
 }
 
 /** The job after calls of its handler. Its next move stores that. */
@@ -327,11 +367,12 @@ function requeue<Name extends TransitionName>(
     const job = { ...given, dueMs: nowMs };
     return rewrite(name, keys, { entry, job }, keys.dueAt(nowMs) + order);
   }
-  if (!isDelayed) return rewrite(name, keys, { entry, job: given }, keys.ready + order);
+  if (!isDelayed)
+    return rewrite(name, keys, { entry, job: given }, keys.ready + placeFor(order, given));
   const job = withoutLane(given);
   const move = rewrite(name, keys, { entry, job }, keys.dueAt(dueMs) + order);
   if (group === null || job.group !== null) return move;
-  return along(move, [advance(keys, group, { stem: order, inGroup: null })]);
+  return along(move, [advance(keys, group, { stem: placeOf(entry.key), inGroup: null })]);
 }
 
 /** Stores a changed job under the key `to`, with its status. */
@@ -356,7 +397,7 @@ function reenter(name: TransitionName, keys: Keys, { entry, job }: Located, orde
   return fenced(name, keys, { entry }, job.group === null ? 'ready' : 'waiting', [
     { delete: entry.key },
     { put: keys.id(job.id), value: pendingStatus(job, order) },
-    enter(keys, job.group, [{ order, value: encode(job) }]),
+    enter(keys, job.group, [{ order: placeFor(order, job), value: encode(job) }]),
   ]);
 }
 
@@ -372,10 +413,16 @@ function fenced(
   return { compares: [fenceOf(place)], success };
 }
 
-function moveKey(name: TransitionName, keys: Keys, key: string, folder: string): Step {
+function moveKey(
+  name: TransitionName,
+  keys: Keys,
+  key: string,
+  folder: string,
+  place = placeOf(key),
+): Step {
   check(name, stateOf(keys, key), stateOf(keys, folder));
   assert(TRANSITIONS[name].fence === 'key', 'the table has another fence', { name });
-  return { move: key, to: folder + orderOf(key) };
+  return { move: key, to: folder + place };
 }
 
 function check(name: TransitionName, from: State, to: State): void {

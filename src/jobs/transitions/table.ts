@@ -32,8 +32,11 @@ const DEFERRAL = ['deferrals', 'after'] as const;
 const ERROR = ['error', 'stack', 'errorFields', 'errorMs'] as const;
 const FAILED_RUN = ['hasSeparateData', 'isProgressOld', ...ERROR] as const;
 const COUNTERS = ['attempts', 'deaths', 'excuses'] as const;
+const KEPT = ['keepMs', 'keepHistory', 'given'] as const;
+const OPTIONS = ['name', 'policy', 'trace', 'priority', 'limit', ...KEPT] as const;
+/** `changePriority` uses these rows too. */
 const REPLACED = {
-  sets: ['name', 'policy', 'trace', 'dueMs', 'isReplaced', 'deferrals', 'data', 'error'],
+  sets: [...OPTIONS, 'dueMs', 'isReplaced', 'deferrals', 'data', 'error'],
   clears: [],
 } as const;
 const SAME_FIELDS = { sets: [], clears: [] } as const;

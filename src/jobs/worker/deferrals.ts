@@ -22,12 +22,14 @@ import { hasHandler, UnknownNames } from './unknown-names.ts';
 export async function moveDueJobs(context: WorkerContext, due: readonly Entry[]): Promise<number> {
   const { keys } = context;
   const plain = new Set(due);
+  const jobs = new Map<string, Located['job']>();
   const laneless: Located[] = [];
   const moves: [id: string, move: Move][] = [];
   const plan = async (entry: Entry): Promise<void> => {
     const place = readableJob(keys, entry);
     if (place === null) return;
     const { job } = place;
+    jobs.set(entry.key, job);
     const deferral = await deferralOfSuccessor(context, place);
     if (deferral !== null) moves.push([job.id, deferral]);
     else if (lacksLane(job)) laneless.push(place);
@@ -37,7 +39,7 @@ export async function moveDueJobs(context: WorkerContext, due: readonly Entry[])
   };
   await Promise.all(due.map(plan));
   const counts = await Promise.all([
-    makeReady(context, promote, [...plain]),
+    makeReady(context, (_, key) => promote(keys, key, jobs.get(key) ?? {}), [...plain]),
     assignLanes(context, laneless),
     ...moves.map(([id, move]) => reserveWrite(context, id, move).then(Number)),
   ]);

@@ -4,7 +4,7 @@ import {
   type GroupLimit,
   jobOf,
   type Located,
-  orderOf,
+  placeOf,
   priorityOf,
   rankOf,
   type StoredJob,
@@ -75,7 +75,7 @@ export async function findUrgent(context: WorkerContext, taken: Located): Promis
   const { keys, random } = context;
   const { job } = taken;
   const limit = limitOf(job);
-  const priority = priorityOf(orderOf(taken.entry.key));
+  const priority = priorityOf(placeOf(taken.entry.key));
   if (limit === null || job.group === null || priority === 1) return null;
   const stem = laneStem(limit.group);
   const first = Math.floor(random() * limit.concurrency);
@@ -119,7 +119,7 @@ export async function yieldToUrgent(
 }
 
 function byOrder(a: Pick<Entry, 'key'>, b: Pick<Entry, 'key'>): number {
-  return orderOf(a.key) < orderOf(b.key) ? -1 : 1;
+  return placeOf(a.key) < placeOf(b.key) ? -1 : 1;
 }
 
 /** Moves jobs that wait in busy lanes to free ones. */

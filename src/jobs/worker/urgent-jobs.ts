@@ -1,6 +1,6 @@
 import type { Entry } from '../../client/index.ts';
 import { hasCode } from '../../work/index.ts';
-import { type Located, orderOf, priorityOf, rankOf, unescaped } from '../format/index.ts';
+import { type Located, placeOf, priorityOf, rankOf, unescaped } from '../format/index.ts';
 import { stemOfLane } from '../records/lanes.ts';
 import { KEYS_PER_READ, LISTED_CHARACTERS_MAX, readableJob } from '../records/lookup.ts';
 import { accessOf, reserveWrite, type WorkerContext } from '../run/context.ts';
@@ -28,7 +28,7 @@ export class UrgentJobs {
 
   /** Call it with the jobs of each take. Returns the look, if one is due. */
   noteTake(jobs: readonly Located[]): Promise<void> | null {
-    const priority = priorityOf(orderOf(jobs.at(-1)?.entry.key ?? ''));
+    const priority = priorityOf(placeOf(jobs.at(-1)?.entry.key ?? ''));
     if (priority === null) {
       if (jobs.length > 0) this.#nextLookMs = null;
       return null;
@@ -61,11 +61,11 @@ export class UrgentJobs {
     const urgent = new Map<string, string>();
     let count = 0;
     for await (const { key } of accessOf(this.#context).scan(keys.lines, part)) {
-      const order = orderOf(key);
+      const order = placeOf(key);
       const line = key.slice(keys.lines.length, -order.length);
       const stem = stemOfLane(unescaped(line.slice(0, -1)));
       const isUrgent = (priorityOf(order) ?? Infinity) <= priority;
-      if (isUrgent && order <= orderOf(urgent.get(stem) ?? key)) urgent.set(stem, key);
+      if (isUrgent && order <= placeOf(urgent.get(stem) ?? key)) urgent.set(stem, key);
       if (++count === KEYS_PER_READ) return { urgent, next: `${line}~` };
     }
     return { urgent };
@@ -81,7 +81,7 @@ export class UrgentJobs {
       await this.#offer(entry, urgent);
       characters += entry.value.length;
       if (urgent.size === 0) break;
-      if (++count === limit || characters >= LISTED_CHARACTERS_MAX) return orderOf(entry.key);
+      if (++count === limit || characters >= LISTED_CHARACTERS_MAX) return placeOf(entry.key);
     }
     return undefined;
   }
@@ -92,7 +92,7 @@ export class UrgentJobs {
     const job = readableJob(keys, entry)?.job;
     if (job?.limit === undefined || job.group === null) return;
     const key = urgent.get(stemOfLane(job.group));
-    if (key === undefined || orderOf(entry.key) < orderOf(key)) return;
+    if (key === undefined || placeOf(entry.key) < placeOf(key)) return;
     const other = fitting(job, await accessOf(this.#context).read(key, readableJob));
     if (other === null) return;
     await reserveWrite(this.#context, job.id, yieldLane(keys, { entry, job }, job.group, other));
