@@ -291,6 +291,10 @@ export const ROWS: Readonly<Record<string, Row>> = {
     (jobs, calls) => jobs.reschedule('a', 0, calls),
     async (jobs) => (await jobs.counts()).ready === 1,
   ),
+  'queue.changePriority': onJob(
+    (jobs, calls) => jobs.changePriority('a', 1, calls),
+    async (jobs) => (await jobs.inspect('a'))?.priority === 1,
+  ),
   'queue.pause': onJob(
     (jobs, calls) => jobs.pause(calls),
     async (jobs) => (await jobs.summary()).isPaused,

@@ -260,3 +260,63 @@ test('a wrong call is refused, and the types follow the queue', () =>
     expectTypeOf(await watchJobs(typed)).toExtend<AsyncIterable<JobChanges<number>>>();
     expect((await followJob(typed, id).next()).value).toEqual(NEW);
   }));
+
+/** Stores each change with one write, and stops after each batch. Returns the sizes of batches. */
+async function project(clerk: Clerk): Promise<number[]> {
+  const { revision: last } = await clerk.put('other', '');
+  const sizes: number[] = [];
+  for (let stored = await clerk.get('revision'); Number(stored) < last; ) {
+    const fromRevision = stored === null ? 'oldest' : Number(stored) + 1;
+    for await (const { revision, changes } of await watchJobs(queue(clerk, 'q'), {
+      fromRevision,
+    })) {
+      await clerk.atomically((tx) => {
+        for (const { id, status } of changes) tx.put(`board/${id}`, JSON.stringify(status));
+        tx.increment('done', {
+          by: changes.filter(({ status }) => status?.state === 'done').length,
+        });
+        tx.put('revision', `${revision}`);
+      });
+      sizes.push(changes.length);
+      stored = `${revision}`;
+      break;
+    }
+  }
+  return sizes;
+}
+
+test.each([
+  [200, 1],
+  [9, 200_000],
+])('a listener that has missed %i jobs with results of %i bytes catches up', (length, bytes) =>
+  withQueue(async ({ clerk, jobs, work }) => {
+    const added = await Promise.all(Array.from({ length }, () => jobs.add(null)));
+    work(() => 'x'.repeat(bytes), { concurrency: 50 });
+    await Promise.all(added.map(({ id }) => jobs.result(id)));
+    expect((await project(clerk)).length).toBeGreaterThan(3);
+    expect(await clerk.get('done')).toBe(`${length}`);
+  }),
+);
+
+test('a commit that removes many ids comes in parts, and only the last has its revision', () =>
+  withQueue(async ({ clerk, jobs }) => {
+    await Promise.all(Array.from({ length: 300 }, () => jobs.add(null)));
+    const watch = await watchJobs(jobs);
+    const { revision: before } = await batchOf(watch);
+    await clerk.delete({ prefix: 'queue/q/id/' });
+    const parts = [await batchOf(watch), await batchOf(watch), await batchOf(watch)];
+    expect(parts.map(({ revision, changes }) => [revision - before, changes.length])).toEqual([
+      [0, 100],
+      [0, 100],
+      [1, 100],
+    ]);
+  }));
+
+test("'oldest' begins after a compaction, so a listener needs no first commit", () =>
+  withJob(async ({ clerk, jobs, work, end }) => {
+    await compact(clerk);
+    work(() => {});
+    await end();
+    const { changes } = await batchOf(await watchJobs(jobs, { fromRevision: 'oldest' }));
+    expect(changes).toMatchObject([{ id: 'a', status: { state: 'done' } }]);
+  }));

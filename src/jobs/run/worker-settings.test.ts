@@ -31,7 +31,11 @@ test('a failure adds its job to a failureQueue that was stored after the take', 
 test('above half of the quota, a given id gets ten minutes, and a keepMs still holds', async () => {
   const urls = ['http://127.0.0.1:0'];
   const ports = { listenClientUrls: urls, listenPeerUrls: urls };
-  const server = await startServer({ dataDir: { memory: true }, quotaBytes: 2 ** 22, ...ports });
+  const server = await startServer({
+    dataDir: { memory: true },
+    quotaBackendBytes: 2 ** 22,
+    ...ports,
+  });
   onTestFinished(() => server.close());
   const clerk = await server.clerk();
   const jobs = queue(clerk, 'q');

@@ -141,7 +141,7 @@ export function yieldLane(keys: Keys, taken: Located, lane: string, urgent: Loca
 }
 
 /** Makes a due job ready. */
-export function promote(keys: Keys, key: string, job: Pick<StoredJob, 'priority'>): Step {
+export function promote(keys: Keys, key: string, job: Pick<StoredJob, 'priority'> = {}): Step {
   return moveKey('promote', keys, key, keys.ready, placeFor(orderOf(key), job));
 }
 

@@ -39,7 +39,7 @@ export async function moveDueJobs(context: WorkerContext, due: readonly Entry[])
   };
   await Promise.all(due.map(plan));
   const counts = await Promise.all([
-    makeReady(context, (_, key) => promote(keys, key, jobs.get(key) ?? {}), [...plain]),
+    makeReady(context, (_, key) => promote(keys, key, jobs.get(key)), [...plain]),
     assignLanes(context, laneless),
     ...moves.map(([id, move]) => reserveWrite(context, id, move).then(Number)),
   ]);
