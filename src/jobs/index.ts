@@ -80,6 +80,7 @@ export {
 } from './named-queue.ts';
 export type { Deduplication } from './producer/deduplication.ts';
 export type { AddOptions, JobOptions } from './producer/options.ts';
+export { orderAddsAfter, revisionInOrder } from './producer/order-offset.ts';
 export type { AddOutcome } from './producer/producer.ts';
 export type { Schedule, ScheduleSpec, SchedulesOptions } from './producer/schedules.ts';
 export { type SendOptions, type SendOutcome, sendEvent } from './producer/send.ts';

@@ -1,5 +1,6 @@
 import { Option } from 'commander';
 import type { Clerk } from '../../client/index.ts';
+import { Access, Keys, orderAddsAfter, revisionInOrder } from '../../jobs/index.ts';
 import { equalBytes } from '../../lib/index.ts';
 import { batchesOf, recipeOf } from '../../undo/index.ts';
 import type { CallOptions } from '../client-command.ts';
@@ -25,6 +26,41 @@ export async function* rowsOf(
   for await (const row of rows) if ((recipeOf(row) === null) === (kind === 'others')) yield row;
 }
 
+/** The keys of the queue that has this row; null for any other row. */
+function queueOf(row: Row): Keys | null {
+  const recipe = recipeOf(row);
+  return recipe !== null && 'root' in recipe ? new Keys(recipe.name, recipe.namespace) : null;
+}
+
+function textOf(bytes: Uint8Array): string {
+  return Buffer.from(bytes).toString();
+}
+
+/** A queue's offset belongs to the revisions of its cluster. `keepPlaces` stores the right one. */
+export async function* withoutOffsets(rows: AsyncIterable<Row>): AsyncGenerator<Row> {
+  for await (const row of rows) {
+    const offset = queueOf(row)?.offset;
+    if (offset === undefined || offset !== textOf(row.key)) yield row;
+  }
+}
+
+/** Call it before the rows are written, so that later jobs cannot pass those of the file. */
+export async function keepPlaces(
+  clerk: Clerk,
+  rows: AsyncIterable<Row>,
+  calls: CallOptions,
+): Promise<void> {
+  const queues = new Map<string, { keys: Keys; last: number }>();
+  for await (const row of rows) {
+    const keys = queueOf(row);
+    if (keys === null) continue;
+    const own = revisionInOrder(keys, { key: textOf(row.key), value: textOf(row.value) });
+    if (own > (queues.get(keys.root)?.last ?? 0)) queues.set(keys.root, { keys, last: own });
+  }
+  for (const { keys, last } of queues.values())
+    await orderAddsAfter(new Access(clerk, keys, calls), last);
+}
+
 /**
  * A file may fill an unused queue, also in several attempts. It must not mix with its other
  * keys, or replace a recipe's newer record. Returns the roots of the queues that it fills.
@@ -36,7 +72,7 @@ export async function checkRecipeRows(
   calls: CallOptions,
 ): Promise<string[]> {
   const equalKeys = new Map<string, number>();
-  const filled = new Set<string>();
+  const filled = new Map<string, Keys>();
   for await (const batch of batchesOf(rowsOf('recipes', rows))) {
     const current = await currentEntries(
       clerk,
@@ -44,21 +80,23 @@ export async function checkRecipeRows(
       calls,
     );
     for (const [at, row] of batch.entries()) {
-      const [recipe, now] = [recipeOf(row), current[at] ?? null];
+      const [keys, now] = [queueOf(row), current[at] ?? null];
       if (now !== null && !equalBytes(now.value, row.value)) {
         throw refusal(`a recipe has another value in ${briefKey(row.key)}`);
       }
-      if (recipe === null || !('root' in recipe)) continue;
-      if (now === null) filled.add(recipe.root);
-      else equalKeys.set(recipe.root, (equalKeys.get(recipe.root) ?? 0) + 1);
+      if (keys === null || keys.settings === textOf(row.key)) continue;
+      if (now === null) filled.set(keys.root, keys);
+      else equalKeys.set(keys.root, (equalKeys.get(keys.root) ?? 0) + 1);
     }
   }
-  for (const prefix of filled) {
-    const { count } = await clerk.range({ prefix }, { ...calls, countOnly: true });
-    if (count === (equalKeys.get(prefix) ?? 0)) continue;
+  for (const [prefix, keys] of filled) {
+    const queue = new Access(clerk, keys, calls);
+    // An unused queue may have these two keys.
+    const lasting = (await queue.count(keys.settings)) + (await queue.count(keys.offset));
+    if ((await queue.count({ prefix })) === lasting + (equalKeys.get(prefix) ?? 0)) continue;
     throw refusal(`the queue in ${JSON.stringify(prefix)} has workers or other jobs`);
   }
-  return [...filled];
+  return [...filled.keys()];
 }
 
 function refusal(reason: string): CliError {

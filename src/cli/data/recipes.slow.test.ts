@@ -165,3 +165,22 @@ test('neither a file nor a backup brings a finished job back unasked', async () 
   await quorate(`undo queue/ --prefix --rev ${revision} --recipes raw --yes`);
   expect((await jobs.counts()).ready).toBe(1);
 });
+
+test('imported jobs keep their places before new ones, also after a second move', async () => {
+  let from = await openCluster();
+  for (let at = 0; at < 50; at++) await from.clerk.put('visits', `${at}`);
+  await queue(from.clerk, 'pay').add(null, { id: 'a', group: 'ann' });
+  await queue(from.clerk, 'pay').add(null, { id: 'b', group: 'ann' });
+  for (const id of ['c', 'd']) {
+    const to = await openCluster();
+    const { out: input } = await from.quorate('export queue/');
+    // The second import finds all done.
+    for (const said of [/Created [1-9]/, /Created 0 keys, updated 0/])
+      expect((await to.quorate('import -', { input })).out).toMatch(said);
+    await queue(to.clerk, 'pay').add(null, { id, group: 'ann' });
+    from = to;
+  }
+  let ran = 0;
+  await pay(from.clerk, 1, () => ++ran === 4);
+  expect(await from.clerk.get('paid/ann')).toBe('abcd');
+});

@@ -85,6 +85,7 @@ export {
   jobOf,
   type Located,
   longRunsOf,
+  offsetOf,
   pendingStatus,
   pointedIdOf,
   processOf,

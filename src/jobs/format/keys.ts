@@ -25,7 +25,7 @@ export const SECTIONS = {
 
 export type Section = keyof typeof SECTIONS;
 
-/** The keys of one queue. Fields are prefixes, except `paused`, `rate` and `settings`. */
+/** The keys of one queue. Fields are prefixes, except `paused`, `rate`, `settings` and `offset`. */
 export class Keys {
   readonly name: string;
   /** Names the queue in errors. */
@@ -45,6 +45,8 @@ export class Keys {
   readonly rate: string;
   /** See `../records/settings.ts`. */
   readonly settings: string;
+  /** See `../producer/order-offset.ts`. */
+  readonly offset: string;
   /** See `../worker/long-runs.ts`. */
   readonly longRuns: string;
   /** See `../steps/idle-mark.ts`. */
@@ -77,6 +79,7 @@ export class Keys {
     this.paused = `${this.root}control/paused`;
     this.rate = `${this.root}control/rate`;
     this.settings = `${this.root}control/settings`;
+    this.offset = `${this.root}control/offset`;
     this.longRuns = `${this.root}control/running/`;
     this.idle = `${this.root}control/idle/`;
     this.stopping = `${this.root}control/stopping/`;

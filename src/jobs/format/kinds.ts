@@ -65,7 +65,7 @@ export const KEY_KINDS: Readonly<Record<Folder, KeyKind>> = {
   },
   control: {
     state: null,
-    value: /^\{"v":\d+,"(pausedMs|takes|runs|group|suspendedMs|jobId|nextMs|settings)":/,
+    value: /^\{"v":\d+,"(pausedMs|takes|runs|group|suspendedMs|jobId|nextMs|settings|offset)":/,
     undo: 'ifNotAlone',
   },
   worker: {

@@ -282,6 +282,7 @@ interface StoredStopping {
 
 type Mark =
   | { readonly jobId: string }
+  | { readonly offset: number }
   | { readonly settings: QueueSettings }
   | Pick<StoredSchedule, 'nextMs'>
   | { readonly runs: readonly StoredRun[] }
@@ -417,6 +418,12 @@ export function settingsOf(keys: Keys, row: Row): QueueSettings {
     return hasCounts && ['string', 'undefined'].includes(typeof settings.failureQueue);
   };
   return decode(keys, row, isValid).settings;
+}
+
+/** @throws KvError as `jobOf`. */
+export function offsetOf(keys: Keys, row: Row): number {
+  const isValid = ({ offset }: { offset: number }) => Number.isSafeInteger(offset) && offset >= 0;
+  return decode(keys, row, isValid).offset;
 }
 
 /** @throws KvError as `jobOf`. */

@@ -25,6 +25,7 @@ import { AddSource, type Route } from './add-source.ts';
 import { type Deduplication, planAdd, successorOf } from './deduplication.ts';
 import { replannable } from './handler-adds.ts';
 import { type AddOptions, checkTogether, policyOf } from './options.ts';
+import { OrderOffset } from './order-offset.ts';
 import { ClerkWindow, isRefusal, RequestWindow } from './request-window.ts';
 import { RevisionSequencer } from './revisions.ts';
 import { keysIn, type NewJob, TxAdds, unlessTaken } from './tx-adds.ts';
@@ -85,6 +86,7 @@ export class Producer {
   readonly #clerk: Clerk;
   readonly #clock: Clock;
   readonly #keys: Keys;
+  readonly #offset: OrderOffset;
   readonly #id = randomName();
   #turn: Turn | null = null;
   #ids = 0;
@@ -102,6 +104,7 @@ export class Producer {
     const { clock, core } = contextOf('queue', clerk);
     this.#clock = clock;
     this.#keys = new Keys(name);
+    this.#offset = new OrderOffset(clock, this.#keys);
     const { requestTimeoutMs } = core;
     const sender = { what: `${this.#keys.what}: add`, clock, requestTimeoutMs };
     const { plain, unique } = windowsOf({ core });
@@ -437,7 +440,11 @@ export class Producer {
       // Other adds share this read, and must not fail for this id.
       (error: unknown) => (isRefusal(error) ? count(this.#keys.id('')) : Promise.reject(error)),
     );
-    const revision = await this.#revisions.after(read);
+    const get = (key: string) => {
+      const entry = (own: CallOptions) => this.#clerk.getEntry(key, own);
+      return route?.send(key.length, calls, entry) ?? entry(calls());
+    };
+    const revision = await this.#revisions.after(this.#offset.addTo(read, get));
     return { stem: orderStem(revision, this.#id), exists };
   }
 }
