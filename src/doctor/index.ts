@@ -27,7 +27,7 @@ import { farApart } from './distance.ts';
 import { duplicateMembers } from './duplicates.ts';
 import type { Examination, Problem, Rule } from './examination.ts';
 import { secondCluster } from './founding.ts';
-import { troubledJobs } from './job-rules.ts';
+import { shortenedIds, troubledJobs } from './job-rules.ts';
 import { lives } from './lives.ts';
 import { MACHINE_RULES, quotasBeyondDisks } from './machine-rules.ts';
 import { slowNames } from './names.ts';
@@ -61,6 +61,7 @@ const NOTICE_RULES: readonly Rule[] = [
   slowNames,
   secondCluster,
   troubledJobs,
+  shortenedIds,
   quotasBeyondDisks,
 ];
 

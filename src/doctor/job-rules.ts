@@ -3,6 +3,27 @@ import { counted, type Examination, type Problem } from './examination.ts';
 /** The alerts `QuorateQueueSlow` and `QuorateQueueStuck` have the same bound. */
 const SLOW_SECONDS = 900;
 
+/** Workers have the same bound. */
+const GIVEN_ID_QUOTA_SHARE_MAX = 0.5;
+
+/** The leader's metrics count only the queues outside namespaces, so this does not ask for one. */
+export function shortenedIds({ present }: Examination): readonly Problem[] {
+  const members = present
+    .filter(({ metrics }) => {
+      const quotaBytes = metrics?.value('etcd_server_quota_backend_bytes') || Infinity;
+      return (
+        (metrics?.value('quorate_live_data_bytes') ?? 0) > GIVEN_ID_QUOTA_SHARE_MAX * quotaBytes
+      );
+    })
+    .map(({ name }) => name);
+  if (members.length === 0) return [];
+  const text =
+    'Live data take over half of the quota. So job queues keep the ids that applications give for ' +
+    'ten minutes instead of a day, and a later repeat runs again.';
+  const next = 'Give such queues a keepMs, delete data, or raise --quota-backend-bytes.';
+  return [{ kind: 'jobs', members, text, next }];
+}
+
 /** Jobs belong to applications, so their troubles must not halt an upgrade of the cluster. */
 export function troubledJobs({ present }: Examination): readonly Problem[] {
   const metrics = present.find(({ status }) => status.role === 'leader')?.metrics;

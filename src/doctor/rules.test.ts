@@ -430,3 +430,12 @@ test('failed jobs and jobs without a worker are a notice', () => {
     'quorate_queue_jobs_without_worker 3\n';
   expect(notice(present('a', { metrics }), b, c).text).toContain('2 failed jobs, and 3 without');
 });
+
+test('live data above half of the quota are a notice, because job ids are kept shorter', () => {
+  const withLive = (bytes: number) =>
+    present('a', {
+      metrics: `quorate_live_data_bytes ${bytes}\netcd_server_quota_backend_bytes 1000\n`,
+    });
+  expect(notice(withLive(501), b, c).text).toContain('ten minutes instead of a day');
+  expect(noticesOf(examination(withLive(500), b, c))).toEqual([]);
+});

@@ -238,3 +238,17 @@ slow('a parent shows how many children are done, and is cancelled with the other
   expect((await quorate('queue cancel imports album --children')).out).toBe('4 jobs cancelled\n');
   expect((await quorate('queue cancel imports album --children')).code).toBe(1);
 });
+
+slow('settings shows what a worker has stored, and removes one', async () => {
+  const { clerk, quorate } = await openCluster();
+  const [jobs, stop] = [queue(clerk, 'q', { keepMs: 5_000 }), new AbortController()];
+  await jobs.add(1);
+  expect((await quorate('queue settings q')).out).toBe('No settings in q.\n');
+  await jobs.work(() => stop.abort(), { rate: { jobs: 9, perMs: 100 }, signal: stop.signal });
+  expect(JSON.parse((await quorate('queue settings q -w json')).out)).toEqual({
+    keep_ms: 5_000,
+    rate: { jobs: 9, per_ms: 100 },
+  });
+  expect(await quorate('queue settings q --remove limit')).toMatchObject({ code: 2, out: '' });
+  expect((await quorate('queue settings q --remove rate')).out).toMatch(/\nkeepMs +5000\n$/);
+});

@@ -58,6 +58,7 @@ import {
   queueCommand,
 } from './queue-call.ts';
 import { clearQueue } from './queue-clear.ts';
+import { settingsCommand } from './queue-settings.ts';
 
 const HELP = `
 These are the queues of the recipe "queue". Waiting jobs wait for an earlier job of their group.
@@ -69,6 +70,7 @@ Examples:
   quorate queue jobs payments running
   quorate queue errors payments
   quorate queue schedules reports
+  quorate queue settings mail --remove rate
   quorate queue clear mail ready delayed
   quorate queue show payments order-7
   quorate queue send payments order-7 paid '{"cents":500}'
@@ -111,6 +113,7 @@ export function makeCommand(host: Host): Command {
     .addCommand(failedCommand(host))
     .addCommand(errorsCommand(host))
     .addCommand(schedulesCommand(host))
+    .addCommand(settingsCommand(host))
     .addCommand(changeCommand(host, 'retry'))
     .addCommand(changeCommand(host, 'discard'))
     .addCommand(changeCommand(host, 'cancel'))
