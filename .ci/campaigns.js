@@ -106,7 +106,10 @@ export const CAMPAIGNS = [
       'test/sim/',
       'src/sim/app/blows.slow.test.ts',
       ...tests('src/jobs/worker', 'fleet-virtual'),
-      ...tests('test', 'outcomes/outcomes-virtual recipes/fan-out-sim.slow'),
+      ...tests(
+        'test',
+        'outcomes/outcomes-virtual recipes/fan-out-sim.slow recipes/settings-virtual',
+      ),
       ...tests('test', 'holding/table-virtual recipes/queue-sim.slow recipes/steps-sim.slow'),
       ...tests('test/recipes/generated-jobs', 'jobs-virtual bugs-virtual.slow pairs-virtual.slow'),
       ...tests('test/recipes/generated-jobs', 'replays-virtual.slow stored-races-virtual.slow'),

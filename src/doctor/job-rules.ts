@@ -6,7 +6,7 @@ const SLOW_SECONDS = 900;
 /** Workers have the same bound. */
 const GIVEN_ID_QUOTA_SHARE_MAX = 0.5;
 
-/** The leader's metrics count only the queues outside namespaces, so this does not ask for one. */
+/** Metrics may lack the queues of a namespace, so this does not ask whether any exists. */
 export function shortenedIds({ present }: Examination): readonly Problem[] {
   const members = present
     .filter(({ metrics }) => {

@@ -432,10 +432,10 @@ test('failed jobs and jobs without a worker are a notice', () => {
 });
 
 test('live data above half of the quota are a notice, because job ids are kept shorter', () => {
-  const withLive = (bytes: number) =>
+  const withLive = (share: number) =>
     present('a', {
-      metrics: `quorate_live_data_bytes ${bytes}\netcd_server_quota_backend_bytes 1000\n`,
+      metrics: `quorate_live_data_bytes ${share * GIB}\netcd_server_quota_backend_bytes ${GIB}\n`,
     });
-  expect(notice(withLive(501), b, c).text).toContain('ten minutes instead of a day');
-  expect(noticesOf(examination(withLive(500), b, c))).toEqual([]);
+  expect(notice(withLive(0.51), b, c).text).toContain('ten minutes instead of a day');
+  expect(noticesOf(examination([withLive(0.5), b, c]))).toEqual([]);
 });

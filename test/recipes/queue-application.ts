@@ -109,7 +109,7 @@ function work(
     {
       ...options,
       ...drawShortcuts(clerk, Math.random),
-      ...(Math.random() < 0.2 && { rate: { jobs: 5, perMs: 500 }, prefetch: 0 }),
+      ...(Math.random() < 0.2 ? { rate: { jobs: 5, perMs: 500 }, prefetch: 0 } : { rate: null }),
       leaseTtlMs,
       graceMs: 200,
       onError: () => {},

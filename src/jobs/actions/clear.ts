@@ -1,7 +1,7 @@
 import type { CallOptions, Entry } from '../../client/index.ts';
 import { asPartial } from '../../client/internal.ts';
 import { hasCode } from '../../work/index.ts';
-import { failureOf, jobOf, type Keys, statusOf } from '../format/index.ts';
+import { failureOf, jobOf, type Keys, type QueueSettings, statusOf } from '../format/index.ts';
 import { joined, packed, type Share } from '../records/batches.ts';
 import { Access, prefixOf, type QueueStore } from '../records/lookup.ts';
 import { keepsHistory, readSettings } from '../records/settings.ts';
@@ -41,7 +41,7 @@ export async function clearJobs(
     const said = 'name and olderThanMs cannot select done jobs, which keep no name and no time';
     throw keys.invalid(`clear: ${said}: leave out that option, or lower keepMs`);
   }
-  const settings = await readSettings(queue);
+  let settings: Promise<QueueSettings> | undefined;
   const latestMs = olderThanMs === undefined ? Number.POSITIVE_INFINITY : Date.now() - olderThanMs;
   const isChosen = (job: { readonly name?: string | undefined }, atMs: number): boolean =>
     atMs <= latestMs && (name === undefined || job.name === name);
@@ -64,8 +64,10 @@ export async function clearJobs(
       if (isChosen(job, job.failedMs)) move = planDiscard(keys, entry, job.id);
     } else {
       const job = jobOf(keys, entry);
-      if (isChosen(job, job.addedMs)) move = await planCancel(queue, { entry, job }, settings);
-      isAlone = keepsHistory(job, settings) || (job.group !== null && state !== 'waiting');
+      settings ??= readSettings(queue);
+      if (isChosen(job, job.addedMs))
+        move = await planCancel(queue, { entry, job }, await settings);
+      isAlone = keepsHistory(job, await settings) || (job.group !== null && state !== 'waiting');
     }
     const characters = 4 * entry.key.length;
     return move === null ? [] : [{ ...move, characters, isAlone }];

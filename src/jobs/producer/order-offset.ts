@@ -19,14 +19,17 @@ import type { Access } from '../records/lookup.ts';
  * which producers add to the revision.
  */
 
-/** An import needs an unused queue, so no producer has read the offset shortly before it. */
-const KNOWN_MS = 1_000;
+/**
+ * A producer reads the offset again after this time. An import needs an unused queue, so nobody has
+ * read it just before. Only the order of a group is strict, so other adds use it for longer.
+ */
+const KNOWN_MS = { strict: 1_000, other: 5 * 60_000 };
 
 /** The offset as one producer knows it. */
 export class OrderOffset {
   readonly #clock: Clock;
   readonly #keys: Keys;
-  #known = { offset: 0, untilMs: Number.NEGATIVE_INFINITY };
+  #known = { offset: 0, atMs: Number.NEGATIVE_INFINITY };
 
   constructor(clock: Clock, keys: Keys) {
     this.#clock = clock;
@@ -37,12 +40,13 @@ export class OrderOffset {
   async addTo(
     read: Promise<{ readonly revision: number }>,
     get: (key: string) => Promise<Entry | null>,
+    isStrict: boolean,
   ): Promise<{ revision: number }> {
     const nowMs = this.#clock.nowMs();
-    if (nowMs >= this.#known.untilMs) {
+    if (nowMs - this.#known.atMs >= (isStrict ? KNOWN_MS.strict : KNOWN_MS.other)) {
       const [entry] = await Promise.all([get(this.#keys.offset), read]);
       const offset = entry === null ? 0 : offsetOf(this.#keys, entry);
-      this.#known = { offset, untilMs: nowMs + KNOWN_MS };
+      this.#known = { offset, atMs: nowMs };
     }
     return { revision: (await read).revision + this.#known.offset };
   }

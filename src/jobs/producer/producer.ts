@@ -286,7 +286,8 @@ export class Producer {
     const { job: first, source } = requests[0].fresh;
     const isOfOne = requests.every(({ fresh }) => fresh.source === source);
     const readRoute = isOfOne ? source.routeTo(this.#window) : this.#window;
-    const { stem, exists } = await this.#read(first.id, calls, readRoute);
+    const hasGroups = requests.some(({ fresh }) => orderedGroupOf(fresh.job) !== null);
+    const { stem, exists } = await this.#read(first.id, calls, hasGroups, readRoute);
     if (exists) requests[0].resolve(false);
     const ids = new Set<string>();
     const repeated = new Set<string>();
@@ -403,7 +404,8 @@ export class Producer {
       await adds.fixRevision();
       this.#endTurn();
       const count = this.#count();
-      const { stem, exists } = await this.#read(id, calls);
+      // A later add of the transaction may have a group.
+      const { stem, exists } = await this.#read(id, calls, true);
       return { order: stem + count, exists };
     };
     adds.reading = read().catch((error: unknown) => {
@@ -425,6 +427,7 @@ export class Producer {
   async #read(
     id: string,
     calls: Calls,
+    hasGroups: boolean,
     route?: Route,
   ): Promise<{ stem: string; exists: boolean | null }> {
     const count = (key: string) => {
@@ -444,7 +447,7 @@ export class Producer {
       const entry = (own: CallOptions) => this.#clerk.getEntry(key, own);
       return route?.send(key.length, calls, entry) ?? entry(calls());
     };
-    const revision = await this.#revisions.after(this.#offset.addTo(read, get));
+    const revision = await this.#revisions.after(this.#offset.addTo(read, get, hasGroups));
     return { stem: orderStem(revision, this.#id), exists };
   }
 }

@@ -116,9 +116,10 @@ function cleanUpFor(
     ...keptFields(keptOf(failed), false),
     data,
   };
+  const value = encode(job);
   const steps = [
     { put: target.id(job.id), value: pendingStatus(job, order) },
-    add(target, job, [{ order, value: encode(job) }]),
+    add(target, job, [{ order, value }]),
   ];
   return { address: { queue: target.name, id: job.id }, steps };
 }

@@ -308,10 +308,11 @@ test('races are stored as in the fixture', async () => {
     await (await wait(5_000, work(ofFixture, ANY)))();
     const { entries } = await clerk.range({ prefix: '' }, { as: 'json' });
     const rows = entries.filter(({ key }) => !key.includes('/control/'));
-    // The fixture is that of 0.8.0, which has no `calls`.
+    // The fixture is that of 0.8.0, which has neither `calls` nor `given`.
     const calls = rows.flatMap(({ value }) => Object(value).calls ?? []);
     expect(calls).toEqual(['.waits/paid', '/deadline']);
-    const released = (name: string, value: unknown) => (name === 'calls' ? undefined : value);
+    const released = (name: string, value: unknown) =>
+      ['calls', 'given'].includes(name) ? undefined : value;
     text = JSON.stringify(Object.fromEntries(rows.map((e) => [e.key, e.value])), released, 2)
       .replace(/\d{16}-[0-9a-f]{15}-\w{8}/g, 'ORDER-1')
       .replace(/[0-9a-f]{15}\/-?\d+(?=")/g, 'fedcba987654321/0')

@@ -137,7 +137,8 @@ slow('globalConcurrency costs one more read for each take', () =>
       return await requestsOf(() => jobs.add(null)).finally(worker?.stop);
     };
     // The first take gets the job, and the second finds the queue empty.
-    expect((await requestsWith({ globalConcurrency: 2 })) - (await requestsWith({}))).toBe(2);
+    const limited = await requestsWith({ globalConcurrency: 2 });
+    expect(limited - (await requestsWith({ globalConcurrency: null }))).toBe(2);
   }),
 );
 

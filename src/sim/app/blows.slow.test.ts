@@ -108,7 +108,7 @@ const MISTAKES: Record<string, Mistake> = {
     story: /14.0 s later no process runs/,
     processes: (isRight) => ({
       producer: ({ clerk }) =>
-        queue(clerk, 'q', isRight ? { keepMs: DAY_MS } : {}).add(null, { id: 'a' }),
+        queue(clerk, 'q', isRight ? {} : { keepMs: 600_000 }).add(null, { id: 'a' }),
       worker: ({ clerk, state, signal }) =>
         queue(clerk, 'q').work(
           ({ addedAt }) => void (state.rows.includes(+addedAt) || state.rows.push(+addedAt)),

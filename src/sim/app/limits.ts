@@ -22,7 +22,7 @@ export const APP_LIMITS = {
   scheduledRuns: 3,
   /** A process that is asked to stop is killed after this time, as in Kubernetes. */
   stopGraceMs: 30_000,
-  /** In a downtime, no process runs for so long. That outlasts a queue's default `keepMs`. */
+  /** In a downtime, no process runs for so long. That outlasts a job's generated id. */
   downtimeMs: 900_000,
   /** Bounds of the wait for unfinished jobs: its time, its events, and its skips of time. */
   drainMsMax: 1_800_000,

@@ -63,7 +63,12 @@ async function producer({ clerk, signal, state, seed }: ProcessContext<State>): 
     for await (const status of followJob(jobs, id, { signal }))
       follower.lines.push(lineOf({ id, status }));
     follower.hasEnded = true;
-    if (id.startsWith('retried')) await jobs.retry(id);
+    if (!id.startsWith('retried')) return;
+    // An earlier retry would remove the job that counts the failure.
+    const { cleanUp } = JSON.parse((await clerk.get(KEYS.failed + id)) ?? '{}');
+    if (cleanUp === undefined) return;
+    await queue(clerk, 'failures').result(cleanUp.id, { signal });
+    await jobs.retry(id);
   };
   await Promise.all(
     [...FATES, ...FATES].map(async (fate, at) => {

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import type { Clerk, WatchEvent } from '../../src/client/index.ts';
-import { seedsOr } from '../../src/io/testing/variables.ts';
+import { onFixedSeeds, seedsOr } from '../../src/io/testing/variables.ts';
 import { Keys } from '../../src/jobs/index.ts';
 import { revisionOf } from '../../src/jobs/records/changes.ts';
 import { collectWarnings, down } from '../../src/jobs/testing/job-scene.ts';
@@ -16,7 +16,7 @@ import { type ProcessContext, simulate } from '../../src/sim/app/index.ts';
 /* Workers with different options die and restart, and so keep changing their queue's settings. */
 
 /** `SEED=1-200` makes a campaign. */
-const seeds = seedsOr(2);
+const seeds = seedsOr(1);
 const KEYS = new Keys('q');
 const JOBS = 24;
 /** No start leaves this period, so the rate is a number of takes. */
@@ -124,7 +124,5 @@ test('workers of different options keep each stored limit, and give each failure
     },
     check: ({ clerk }) => audit(clerk, seen),
   });
-  console.log('SEEN', seen);
-  expect(seen.told).toBeGreaterThan(0);
-  expect(seen.atLimit + seen.atRate).toBeGreaterThan(0);
+  onFixedSeeds(() => expect(Math.min(seen.told, seen.atLimit + seen.atRate)).toBeGreaterThan(0));
 });
