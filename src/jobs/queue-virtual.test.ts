@@ -231,7 +231,7 @@ test('five workers keep one rate, and use it', () =>
     expect(Math.min(...gaps)).toBeGreaterThan(980);
     expect(Math.max(...gaps)).toBeLessThan(1_200);
     await clock.advance(4_000);
-    expect(await leftovers(clerk)).toEqual(['queue/q/control/settings']);
+    expect(await leftovers(clerk)).toEqual([]);
   }));
 
 /** Fills every folder, deletes the key with this index, and checks the end. Returns its folder. */

@@ -32,12 +32,12 @@ export function gate() {
   return { open, passed };
 }
 
-/** All keys of the queues, but for the ids of jobs. */
+/** All keys of the queues, but for the ids of jobs and the settings. */
 export async function leftovers(clerk: Clerk): Promise<string[]> {
   const { entries } = await clerk.range({ prefix: 'queue/' }, { keysOnly: true });
   return entries
     .map(({ key }) => key)
-    .filter((key) => !/^queue\/[^/]+\/(id|cancelled)\//.test(key));
+    .filter((key) => !/^queue\/[^/]+\/(id\/|cancelled\/|control\/settings$)/.test(key));
 }
 
 /** The queue's behaviour on any store. `fresh` makes a clerk in an empty namespace. */
