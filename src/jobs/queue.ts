@@ -198,6 +198,7 @@ export interface Queue<Data = unknown, Result = unknown, D extends ValueAs = 'te
    * runs, and waits again. To move a sleep beside a child, another wait or the loser of a race,
    * name it in `sleep`.
    * @throws KvError INVALID_ARGUMENT if such a sleep would stay as it is, and `delayMs` is above 0.
+   * It also refuses to end a sleep now that may have lost a `Promise.race`.
    */
   reschedule(id: string, delayMs: number, options?: RescheduleOptions): Promise<boolean>;
   /**
