@@ -129,6 +129,16 @@ describe('add, by its name', () => {
     const busy = standing([...Array.from({ length: 8 }, () => ({})), replacing]);
     expect(reasonOf(named, busy)).toBeNull();
   });
+
+  test.each([9, 10, 11])('replaces one of %i voters, but no member without a vote', (count) => {
+    const voters = Array.from({ length: count }, () => ({}));
+    const of = standing([LEARNER, { role: 'joining' }, ...voters]);
+    expect(reasonOf({ ...named, name: 'm3', peerUrls: [urlOf(3n)], replaces: 3n }, of)).toBeNull();
+    expect(reasonOf({ ...named, replaces: 3n }, of)).toBeNull();
+    for (const replaces of [null, 1n, 2n]) {
+      expect(reasonOf({ ...named, replaces }, of)).toBe('tooManyMembers');
+    }
+  });
 });
 
 describe('remove, in the order in which etcd looks', () => {

@@ -101,10 +101,12 @@ function refusalOfAdd(
   if (isLearner && members.filter(({ role }) => role === 'learner').length >= LEARNERS_MAX) {
     return refused('tooManyLearners', `there is ${LEARNERS_MAX} learner already: promote it first`);
   }
+  // Overlapping changes can exceed the limit. Even then, a voter without its disk needs a new id.
+  if (isLearner || withVote(standing).some(({ memberId }) => memberId === replaces)) return null;
   // A replaced member leaves when its successor gets the vote. A joining one may never arrive.
-  const leaving = new Set([replaces, ...members.map((member) => member.replaces)]);
+  const leaving = new Set(members.map((member) => member.replaces));
   const staying = withVote(standing).filter(({ memberId }) => !leaving.has(memberId));
-  return staying.length >= VOTERS_MAX && !isLearner
+  return staying.length >= VOTERS_MAX
     ? refused('tooManyMembers', `there are ${VOTERS_MAX} voters, more only slow the cluster down`)
     : null;
 }
