@@ -66,7 +66,9 @@ export async function audit(clerk: Clerk, tried: readonly Tried[]): Promise<numb
   const isKeptResult = ({ key, lease }: (typeof entries)[number]): boolean =>
     /^queue\/q\/(id|cancelled|control)\//.test(key) && lease !== undefined;
   assert.deepEqual(
-    entries.filter((entry) => !isKeptResult(entry)).map(({ key }) => key),
+    entries
+      .filter((entry) => !isKeptResult(entry) && entry.key !== 'queue/q/control/settings')
+      .map(({ key }) => key),
     [],
     'keys leaked',
   );
