@@ -18,8 +18,6 @@ export function Job(props: {
   const { key, name, id } = props.place;
   const { value, error } = usePolled(id, () => call('Job', { key, name, id }), props.round);
   const job = value?.job;
-  // A replay that waits for a step reports that as the job's error.
-  const lacksStep = job?.state !== 'failed' && !job?.stack && job?.error?.includes('removedSteps');
   return (
     <>
       <Card title={['Job ', <Text key="id" of={id} />]} tools={job && props.buttons?.(job)}>
@@ -30,24 +28,23 @@ export function Job(props: {
           <p class="note">Set keepHistory to keep a done job's name, times, data and steps.</p>
         )}
       </Card>
-      {job && lacksStep && <LastError title="Missing step" job={job} />}
       {job?.deadlock && <DeadlockCard place={props.place} waits={job.deadlock} />}
       {job?.failedChildren && <FailedChildrenCard place={props.place} of={job.failedChildren} />}
       {job && job.timeline.length > 0 && <JobTimeline place={props.place} job={job} />}
-      {job && !lacksStep && <LastError title="Last error" job={job} />}
+      {job && <LastError job={job} />}
       {job && <Values job={job} />}
     </>
   );
 }
 
-function LastError({ title, job }: { title: string; job: JobDetail }): VNode | null {
+function LastError({ job }: { job: JobDetail }): VNode | null {
   if (job.error === null) return null;
   // A job that runs, sleeps or waits again has got past its error.
   const hasGoneOn = job.state === 'running' || (job.state === 'delayed' && job.waitsFor !== null);
   const isOld = hasGoneOn && job.errorMs !== undefined;
   const when = job.errorMs === undefined ? undefined : <At ms={job.errorMs} as="full" />;
   return (
-    <Card title={title} tools={when && <small>{when}</small>}>
+    <Card title="Last error" tools={when && <small>{when}</small>}>
       <p class={isOld ? undefined : 'alert'}>
         <Text of={job.error} hasLines />
       </p>

@@ -45,9 +45,9 @@ export const STORED = {
         cost(total, () => Promise.all([fill(jobs, total / calls), workers.until(total / calls)])),
       );
     };
-    const checkpoints = steps(1_000, (run, name) => run.checkpoint(name, () => DATA));
+    const values = steps(1_000, (run, name) => run.step(name, () => DATA));
     const sleeps = steps(100, (run, name) => run.sleep(name, 40));
-    await row('a checkpoint, by checkpoints in a job', [100, 1_000], checkpoints);
+    await row('a step, by steps in a job', [100, 1_000], values);
     await row('a sleep, by sleeps in a job', [10, 100], sleeps, { mayGrow: true });
   },
 

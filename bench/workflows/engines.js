@@ -34,10 +34,7 @@ export async function quorate({ urls, dist, outstanding }) {
   /** @type {import('../../src/recipes/index.ts').JobHandler} */
   const handler = ({ data }, { step, sleep, waitFor }) =>
     flow(/** @type {Input} */ (data), { step, sleep, event: () => waitFor('go') });
-  // A baseline of 0.8.0 lacks `workflow`, and gets its defaults as options.
-  const options = { freeSlotInBackoff: true, separateData: true, concurrency: outstanding };
-  if (recipes.workflow === undefined) void jobs.work(handler, { ...options, removedSteps: 'any' });
-  else void jobs.work(recipes.workflow(handler), { concurrency: outstanding });
+  void jobs.work(recipes.workflow(handler), { concurrency: outstanding });
   return {
     async run(input) {
       await jobs.add(input, { id: input.id });

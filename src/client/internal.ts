@@ -21,9 +21,11 @@ export { LeasedKey } from './coordination/leased-key.ts';
 export { Renewal } from './coordination/renewal.ts';
 export {
   abandonScope,
+  currentOwner,
   type Fence,
   locksSince,
   markScopes,
+  runAsOwner,
   runBehind,
   runInScope,
   runOutside,

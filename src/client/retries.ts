@@ -1,5 +1,6 @@
 import { type KeyRange, KvError, rangeWithin, type Txn } from '../api/index.ts';
 import { backoffMs } from '../io/index.ts';
+import { firstOf } from '../lib/index.ts';
 import { TransactionAttempt } from './attempt.ts';
 import type { Reservation } from './coordination/reservations.ts';
 import { type Commit, Turn } from './coordination/rivals.ts';
@@ -156,7 +157,7 @@ export class TransactionRetrier {
     this.#reservation = reservations.add(clock, ranges, this.#runMs);
     if (this.#reservation === null) return;
     this.#reservedAt = losses;
-    const before = Promise.race([reservations.lastCommit, this.#reservation.ended]);
+    const before = firstOf([reservations.lastCommit, this.#reservation.ended]);
     await this.#awaitRivals([before], CLERK_LIMITS.timeoutMsMax);
   }
 

@@ -1,4 +1,4 @@
-import { deferred } from '../lib/index.ts';
+import { deferred, firstOf } from '../lib/index.ts';
 import { onAbort } from './on-abort.ts';
 
 interface Waiter {
@@ -40,6 +40,6 @@ export class RankedQueues {
 async function untilDone({ done }: Waiter, signal: AbortSignal): Promise<void> {
   const aborted = deferred<void>();
   const forget = onAbort(signal, aborted.resolve);
-  await Promise.race([done, aborted.promise]);
+  await firstOf([done, aborted.promise]);
   forget();
 }

@@ -3,21 +3,6 @@
  * from this table, and its test fails if the source uses a code that has no row.
  */
 export const WARNINGS = {
-  QUORATE_BACKOFF: {
-    cause:
-      'Ready jobs have waited for seconds. Other jobs have steps that failed, ' +
-      'and each of them keeps its `concurrency` slot until its next attempt.',
-    advice:
-      'Set `freeSlotInBackoff` to true, so that other jobs run meanwhile. If your handlers hold ' +
-      'a connection between steps, set it to false, which ends the warning.',
-  },
-  QUORATE_CHECKPOINT: {
-    cause:
-      'A handler has caught or rethrown the error of a `checkpoint`. A `checkpoint` throws at ' +
-      'its first failure, so your `catch` may react to an error that a retry would have ' +
-      'overcome.',
-    advice: 'Use `step`, which throws only after its last attempt.',
-  },
   QUORATE_INVALID_VALUE: {
     cause:
       'A key that you `follow` has a value that is not in the wanted format, such as invalid ' +
@@ -36,10 +21,6 @@ export const WARNINGS = {
       'job has failed or a lock was lost.',
     advice:
       'Read the message. To handle most of these errors yourself, give `onError` or `onLost`.',
-  },
-  QUORATE_SKIPPED_STEP: {
-    cause: 'A handler has called a stored step late or not at all, or a race has lost a branch.',
-    advice: 'Check the job. Use `race` for `Promise.race`, and wrap the handler in `workflow`.',
   },
   QUORATE_STALL: {
     cause:

@@ -29,10 +29,11 @@ test('the new options are stored as in the fixture', async () => {
     await jobs.schedule('s', { everyMs: 1e12, name: 'plain', data: 'of the schedule' });
     const { entries } = await clerk.range({ prefix: '' }, { as: 'json' });
     const names: string[] = [];
-    const older = (field: string, value: unknown) => (field === 'given' ? undefined : value);
+    const older = (field: string, value: unknown) =>
+      ['given', 'seenPosition', 'isObserved'].includes(field) ? undefined : value;
     stored = JSON.stringify(Object.fromEntries(entries.map((e) => [e.key, e.value])), older, 2)
       .replace(/\d{16}-[0-9a-f]{15}-\w{8}/g, (order) => `ORDER-${numberOf(names, order)}`)
-      // The fixture is that of release 0.5.0, which stored neither a depth nor `given`.
+      // The fixture is that of release 0.5.0, which stored neither a depth nor those fields.
       .replace(/(?<=ORDER-2-0001)-1/g, '')
       .replace(/(?<!\w)[0-9a-f]{15}-1/g, 'child')
       .replace(/(?<=suspended\/|"suspendedBy": ")[0-9a-f]{15}\/-?\d+/g, 'fedcba987654321/0')
@@ -82,17 +83,16 @@ slow('a call of fanOut that release 0.6.0 has begun finishes', () =>
 );
 
 slow('a job finishes that has waited for a call, after a retry and an added step', () =>
-  withQueue(async ({ clerk, jobs, work, end }) => {
+  withQueue(async ({ clerk, work, end }) => {
     const text = readFileSync(new URL('golden/format-1-replay.json', import.meta.url), 'utf8');
     for (const [key, value] of Object.entries(JSON.parse(text)))
       await clerk.put(key, JSON.stringify(value));
-    expect((await jobs.inspect('a'))?.error).toContain('to call "old"');
     const handler: JobHandler = async (_, run) => {
       for (const name of ['mail', 'added', 'kept']) await run.step(name, down);
       const ends = await fanOut(run, 'all', ['y', 'x'], { queue: 'parts', itemKey: String });
       return ends.map((each) => each.status === 'fulfilled' && each.value);
     };
-    work(handler, { removedSteps: ['old'] });
+    work(handler);
     work(({ data }) => data, {}, queue(clerk, 'parts'));
     expect(await end()).toEqual(['y', 'x']);
   }),

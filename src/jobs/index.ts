@@ -91,7 +91,6 @@ export { StepError } from './records/step-error.ts';
 export type { TimelineEntry } from './records/timeline.ts';
 export { markOf } from './records/writes.ts';
 export type {
-  CheckpointRun,
   ChildOptions,
   FailedAttempt,
   Job,

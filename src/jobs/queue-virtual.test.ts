@@ -91,69 +91,63 @@ slow('a job that stalls its process beyond the lease is no outage, and fails in 
   }),
 );
 
-test('a handler that returns the error of retryAfter is told to throw it', () =>
-  withVirtualCluster(async ({ clerk }) => {
-    const jobs = queue(clerk, 'q');
-    const stop = work(jobs, (_, { retryAfter }) => retryAfter(5_000));
-    await jobs.add(1, { id: 'a' });
-    await expect(jobs.result('a').finally(stop)).rejects.toThrow('is done, but');
-    const said = String(vi.mocked(process.emitWarning).mock.calls);
-    expect(said).toMatch(/job "a" is done, .* write throw retryAfter/);
-  }));
+test.each(['handler', 'step'])(
+  'a %s may return the error of retryAfter in place of a throw',
+  (how) =>
+    withVirtualCluster(async ({ clerk }) => {
+      const [jobs, startMs] = [queue(clerk, 'q'), Date.now()];
+      const stop = work(jobs, (_, { retryAfter, step }) => {
+        const send = () => (Date.now() - startMs < 500 ? retryAfter(600) : 'sent');
+        return how === 'step' ? step('send', send) : send();
+      });
+      await jobs.add(1, { id: 'a' });
+      expect(await jobs.result('a').finally(stop)).toBe('sent');
+    }),
+);
 
 slow('sleeps and retryAfter take their time, and cost no attempt', () =>
   withVirtualCluster(async ({ clerk }) => {
     const jobs = queue(clerk, 'q');
-    const handler: JobHandler = async ({ run, addedAt }, { sleep, checkpoint, retryAfter }) => {
-      await checkpoint('call', () => run > 1 || Promise.reject(retryAfter(2_000.5)));
+    let calls = 0;
+    const handler: JobHandler = async ({ run, addedAt }, { sleep, step, retryAfter }) => {
+      await step('call', () => ++calls > 1 || Promise.reject(retryAfter(2_000.5)));
       await Promise.all([sleep('long', 9_000), sleep('short', 3_000)]);
-      await checkpoint('outer', () => sleep('inner', 6_000));
+      await step('outer', () => sleep('inner', 6_000));
       return [run, Math.floor((Date.now() - addedAt.getTime()) / 1_000)];
     };
     const stop = work(jobs, handler, { attempts: 1 });
-    expect(await jobs.result((await jobs.add(1)).id)).toEqual([4, 17]);
+    expect(await jobs.result((await jobs.add(1)).id)).toEqual([3, 17]);
     await stop();
   }),
 );
 
 slow.each<[string, string[], JobHandler]>([
   [
-    'a race of checkpoints',
+    'a race of steps',
     ['fast', 'fast'],
-    (_, { checkpoint }) =>
-      Promise.race([
-        checkpoint('a', () => wait(900, 'slow')),
-        checkpoint('b', () => wait(100, 'fast')),
-      ]),
+    (_, { step }) =>
+      Promise.race([step('a', () => wait(900, 'slow')), step('b', () => wait(100, 'fast'))]),
   ],
   [
     'a sleep that wins',
     ['late', 'late'],
-    (_, { checkpoint, sleep }) =>
-      Promise.race([checkpoint('a', () => wait(900, 'done')), sleep('b', 100).then(() => 'late')]),
+    (_, { step, sleep }) =>
+      Promise.race([step('a', () => wait(900, 'done')), sleep('b', 100).then(() => 'late')]),
   ],
   [
     'a sleep that loses',
     ['done', 'done'],
-    (_, { checkpoint, sleep }) =>
-      Promise.race([sleep('a', 60_000), checkpoint('b', () => wait(100, 'done'))]),
+    (_, { step, sleep }) => Promise.race([sleep('a', 60_000), step('b', () => wait(100, 'done'))]),
   ],
   [
     'a caught error',
     ['402 declined', '402 declined'],
-    ({ run }, { checkpoint }) =>
-      checkpoint(
+    ({ run }, { step }) =>
+      step(
         'card',
         () => run > 1 || Promise.reject(Object.assign(new Error('declined'), { status: 402 })),
+        { attempts: 1 },
       ).catch(({ status, message }) => `${status} ${message}`),
-  ],
-  [
-    'an error that is thrown after all',
-    ['paid', 'paid'],
-    ({ run }, { checkpoint }) =>
-      checkpoint('card', () => (run > 1 ? 'paid' : Promise.reject(new Error('down')))).finally(() =>
-        checkpoint('log', () => {}),
-      ),
   ],
 ])('a later run takes the same branch after %s', (_, branches, choose) =>
   withVirtualCluster(async ({ clerk }) => {
@@ -244,8 +238,8 @@ async function deleteOne(
   await failJobs(jobs, ['failed'], 'no luck');
   for (const id of ['a1', 'a2', 'b1', 'b2']) await jobs.add(1, { id, group: id.charAt(0) });
   await jobs.add(1, { id: 'later', delayMs: 70_000 });
-  const handler: JobHandler = async ({ id, group }, { tx, checkpoint }) => {
-    await checkpoint('first', () => 1);
+  const handler: JobHandler = async ({ id, group }, { tx, step }) => {
+    await step('first', () => 1);
     await wait(2_000);
     tx.append(`log/${group}`, id);
   };

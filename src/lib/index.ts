@@ -21,7 +21,7 @@ export {
   isShared,
 } from './bytes.ts';
 export { recognizeCopies } from './copies.ts';
-export { type Deferred, deferred, settled } from './deferred.ts';
+export { type Deferred, deferred, firstOf, settled } from './deferred.ts';
 export { DURATION_MAX_MS, parseDurationMs } from './duration.ts';
 export { errorFields } from './error-fields.ts';
 export { IntMap } from './int-map.ts';

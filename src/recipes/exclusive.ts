@@ -95,7 +95,7 @@ async function acquireAndHold<T, D extends ValueAs>(
     own = hold;
     return behind(fence, () => work(heldOf<D>(context, hold)));
   };
-  const result = await inScope(what, key, () =>
+  const result = await inScope({ what, key, isShared: permits > 1 }, () =>
     holding(context, key, { what, signal, graceMs }, run),
   ).catch((error: unknown) => {
     if (own === undefined) throw error;

@@ -26,7 +26,6 @@ export {
   type AddOptions,
   type AddOutcome,
   type CancelOptions,
-  type CheckpointRun,
   type ChildOptions,
   type ClearedState,
   type ClearOptions,

@@ -155,7 +155,7 @@ async function runUntilDone<D extends ValueAs>(
       const { key } = found;
       [doubt, isCommitting] = [null, false];
       try {
-        return await inScope(what, key, () =>
+        return await inScope({ what, key, isShared: true }, () =>
           holding(context, key, { what, signal, graceMs }, (hold) => commit(hold, key)),
         );
       } catch (error) {

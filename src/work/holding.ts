@@ -296,9 +296,12 @@ export async function behind<T>(fence: Fence, work: () => T | Promise<T>): Promi
 }
 
 /** Runs `hold` so that the steps and sleeps inside it know of it. See `Scope`. */
-export async function inScope<T>(what: string, key: LeasedKey, hold: () => Promise<T>): Promise<T> {
+export async function inScope<T>(
+  held: Pick<Scope, 'what' | 'key' | 'isShared'>,
+  hold: () => Promise<T>,
+): Promise<T> {
   let isOpen = true;
-  const scope: Scope = { what, key, isOpen: () => isOpen };
+  const scope: Scope = { ...held, isOpen: () => isOpen };
   const untrack = trackScopes();
   try {
     return await runInScope(scope, hold);

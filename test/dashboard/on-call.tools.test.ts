@@ -483,32 +483,3 @@ test('why does nothing move? A deadlock names its jobs, and a cancel ends it', a
   await visitor.apply('The job is cancelled.');
   await expect.poll(() => visitor.main.innerText()).not.toMatch(/deadlock/i);
 });
-
-test('why does a job stand still after a deployment? Its page names the missing step', async () => {
-  const [refunds, stop] = [queue(shop, 'refunds'), new AbortController()];
-  await refunds.add(null, { id: 'r' });
-  const handlerWith =
-    (names: readonly string[]): JobHandler =>
-    async (_job, { step, waitFor }) => {
-      // Only a step that has overlapped another one is awaited for long. Each ends after the former.
-      const steps: Promise<unknown>[] = [];
-      for (const name of names) {
-        const former = steps.at(-1);
-        steps.push(step(name, () => former ?? 'ok'));
-      }
-      await Promise.all(steps);
-      await waitFor('approved');
-    };
-  await workUntil(refunds, handlerWith(['<b>check</b>', 'reserve']), { delayed: 1 });
-  await refunds.send('r', 'approved');
-  const options = { removedSteps: [], leaseTtlMs: 60_000, graceMs: 0, signal: stop.signal };
-  const working = refunds.work(handlerWith(['reserve']), options);
-  try {
-    await open({ name: 'refunds', id: 'r' });
-    await sees(visitor.main, /Missing step .* to call "<b>check<\/b>".* to removedSteps/);
-    await visitor.inspect('call-replay', 'light', 'dark');
-  } finally {
-    stop.abort();
-    await working;
-  }
-});

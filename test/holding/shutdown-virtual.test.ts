@@ -58,7 +58,7 @@ const NESTED = {
 
 slow('one signal for a worker and the calls of its handler costs no attempt', () => {
   const rows = Object.entries(NESTED).flatMap(([name, call]) =>
-    (['handler', 'step', 'checkpoint'] as const).flatMap((place) =>
+    (['handler', 'step'] as const).flatMap((place) =>
       [undefined, 'SIGTERM', new Error('shutdown')].map((reason) => ({
         name,
         call,

@@ -86,12 +86,12 @@ function work(
   const jobs = queue<Wish>(clerk, 'q');
   const options = { concurrency: 3, attempts: 1_000, backoffMs: 100, backoffMsMax: 1_000 };
   return jobs.work(
-    async ({ id, group, data, run }, { tx, progress, checkpoint, sleep: rest }) => {
+    async ({ id, group, data, run }, { tx, progress, step, sleep: rest }) => {
       if (!isFenced) tx.require = () => {};
       // Most faults strike during a call, so this one draws them into the handler.
       void progress('running');
       for (const name of data.hasSteps ? ['a', 'b'] : []) {
-        await checkpoint(name, async ({ tx: own }) => {
+        await step(name, async ({ tx: own }) => {
           if (!isFenced) own.require = () => {};
           await sleep(Math.random() * 200);
           own.append(`steps/${id}`, name);

@@ -20,22 +20,22 @@ async function idsIn(jobs: Queue, state: JobState): Promise<string[]> {
   }
 }
 
-/** Checkpoints, an operator's calls and shared commands, on any store. */
+/** Steps, an operator's calls and shared commands, on any store. */
 export function controlSuite(fresh: () => Clerk): void {
-  test('a finished checkpoint never runs again, and progress resets the attempts', async () => {
+  test('a finished step never runs again, and each step has its own attempts', async () => {
     const clerk = fresh();
     const jobs = queue(clerk, 'q');
     const keys: string[] = [];
-    const handler: JobHandler = async ({ run }, { checkpoint }) => {
+    const handler: JobHandler = async (_, { step }) => {
       const values: unknown[] = [];
       for (const n of [1, 2, 3, 4]) {
-        const step = checkpoint(`step/${n}`, ({ tx, key }) => {
+        const value = step(`step/${n}`, ({ tx, key, attempt }) => {
           keys.push(key);
           tx.append('log', `${n}`);
-          if (n > run) throw new Error('not yet');
+          if (n > 1 && attempt === 1) throw new Error('not yet');
           return n === 1 ? undefined : n;
         });
-        values.push(await step);
+        values.push(await value);
       }
       return values;
     };
@@ -46,7 +46,7 @@ export function controlSuite(fresh: () => Clerk): void {
     expect(await leftovers(clerk)).toEqual([]);
   });
 
-  test('a failed job keeps its stack and checkpoints for a retry, until a discard', async () => {
+  test('a failed job keeps its stack and steps for a retry, until a discard', async () => {
     const clerk = fresh();
     const [jobs, slow] = [queue(clerk, 'q'), vi.fn(() => clerk.get('a pause'))];
     function printLabel(): never {
@@ -54,8 +54,7 @@ export function controlSuite(fresh: () => Clerk): void {
     }
     const stop = start(
       jobs,
-      (_, { checkpoint }) =>
-        Promise.all([checkpoint('slow', slow), checkpoint('label', printLabel)]),
+      (_, { step }) => Promise.all([step('slow', slow), step('label', printLabel)]),
       { attempts: 1 },
     );
     await expect(jobs.result((await jobs.add(1, { id: 'x' })).id)).rejects.toThrow('xxx');
@@ -71,18 +70,14 @@ export function controlSuite(fresh: () => Clerk): void {
 
   test.each<[string, JobHandler]>([
     ['used the name already', (_, { sleep }) => sleep('a', 0).then(() => sleep('a', 0))],
-    ['would miss', (_, { tx, checkpoint }) => tx.get('k').then(() => checkpoint('a', () => 1))],
-    ['an outer tx', (_, { tx, checkpoint }) => checkpoint('a', () => tx.get('k'))],
+    ['would miss', (_, { tx, step }) => tx.get('k').then(() => step('a', () => 1))],
+    ['an outer tx', (_, { tx, step }) => step('a', () => tx.get('k'))],
     [
       'an outer tx',
-      (_, { tx, checkpoint }) =>
-        checkpoint('a', (own) => own.tx.get('k').then(() => tx.put('k', ''))),
+      (_, { tx, step }) => step('a', (own) => own.tx.get('k').then(() => tx.put('k', ''))),
     ],
-    [
-      'an outer tx',
-      (_, { checkpoint }) => checkpoint('a', ({ tx }) => checkpoint('b', () => tx.put('k', ''))),
-    ],
-    ['is not JSON', (_, { checkpoint }) => checkpoint('a', () => 1n)],
+    ['an outer tx', (_, { step }) => step('a', ({ tx }) => step('b', () => tx.put('k', '')))],
+    ['is not JSON', (_, { step }) => step('a', () => 1n)],
     ['at most 128', (_, { tx }) => upTo(200).map((n) => tx.put(`${n}`, ''))],
     ['at most 128', (_, { tx }) => upTo(128).map((n) => tx.put(`${n}`, ''))],
   ])('the error "%s" must recur, so it is not retried (%#)', async (said, handler) => {
@@ -122,13 +117,13 @@ export function controlSuite(fresh: () => Clerk): void {
       await expect(jobs.result(id)).rejects.toMatchObject({ code: 'JOB_CANCELLED' });
     }
     const [began, onError, reasons] = [gate(), vi.fn(), vi.fn()];
-    const handler: JobHandler = async ({ id }, { tx, signal, checkpoint }) => {
-      await checkpoint('before', () => 1);
+    const handler: JobHandler = async ({ id }, { tx, signal, step }) => {
+      await step('before', () => 1);
       tx.append('log', `${id} `);
       if (id !== 'running') return;
       began.open();
       await untilAborted(signal);
-      await checkpoint('after', (own) => own.tx.append('log', 'late')).catch(reasons);
+      await step('after', (own) => own.tx.append('log', 'late')).catch(reasons);
     };
     const stop = start(jobs, handler, { onError });
     const waiter = jobs.result('running').catch(reasons);

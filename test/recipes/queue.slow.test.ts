@@ -160,8 +160,8 @@ test('this build writes format 1', async () => {
   await jobs.add('of ready', { id: 'ready' });
   start(
     jobs,
-    async ({ id, data }, { progress, checkpoint, step, waitFor }) => {
-      await checkpoint('first', () => 1);
+    async ({ id, data }, { progress, step, waitFor }) => {
+      await step('first', () => 1);
       if (id === 'taken') {
         await step('second', () => Promise.reject({ message: 'no' })).catch(() =>
           jobs.send(id, 'paid', 5),
@@ -185,8 +185,7 @@ test('this build writes format 1', async () => {
     .replace(/\d{16}-[0-9a-f]{15}-/g, '0000000000000001-0123456789abcde-')
     .replace(/taken\/[0-9a-f]{15}(?=\/)/, 'taken/fedcba987654321')
     // These optional fields are younger than the fixture. format-1-replay.json has them.
-    .replace(/,\s+"seenPosition": \d+,\s+"isAdded": false/g, '')
-    .replace(/,\s+"openCalls": \{[^}]*\}/g, '')
+    .replace(/,\s+"seenPosition": \d+,\s+"isObserved": true/g, '')
     // The time of an error is younger than all fixtures.
     .replace(/,\s+"errorMs": \d+/g, '')
     .replace(/\d{13}(?=[,/\n])(?<=[ /]0{0,2}\d{13})/g, '1700000000000');

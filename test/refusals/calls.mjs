@@ -133,7 +133,6 @@ function handlerCalls(clerk) {
   const queue = 'children';
   return {
     'run.step': (o, v) => inJob(clerk, (run) => run.step('s', effect(v), o)),
-    'run.checkpoint': (o, v) => inJob(clerk, (run) => run.checkpoint('s', effect(v), o)),
     'run.progress': (o) => inJob(clerk, (run) => run.progress(1, o)),
     'run.child': (o, v) => inJob(clerk, (run) => run.child('s', v, { queue, ...o })),
     'run.waitFor': (o) => inJob(clerk, (run) => run.waitFor('s', o)),

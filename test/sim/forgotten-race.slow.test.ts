@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { setTimeout as delay } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { collectWarnings } from '../../src/jobs/testing/job-scene.ts';
 import { queue, race } from '../../src/recipes/index.ts';
 import { type ProcessContext, simulate } from '../../src/sim/app/index.ts';
 
@@ -9,8 +8,6 @@ import { type ProcessContext, simulate } from '../../src/sim/app/index.ts';
  * An order is booked with the first carrier that answers. One branch begins with a read.
  * `simulate` slows a timer only at its first visit, so the fake is slow at random.
  */
-
-collectWarnings();
 
 function simulateOrders(isStored: boolean): Promise<unknown> {
   async function worker({ clerk, signal, state: booked }: ProcessContext<Set<string>>) {
@@ -28,7 +25,7 @@ function simulateOrders(isStored: boolean): Promise<unknown> {
         await run.step(`book-${carrier}`, () => void booked.add(carrier));
         await run.sleep('night', 5_000);
       },
-      { removedSteps: 'any', signal },
+      { signal },
     );
   }
   return simulate({
@@ -39,9 +36,6 @@ function simulateOrders(isStored: boolean): Promise<unknown> {
   });
 }
 
-test("simulate finds a Promise.race behind a slow read, in a worker with 'any'", () =>
-  expect(simulateOrders(false)).rejects.toThrow('two carriers are booked'));
-
-test('the same program passes with race', async () => {
-  await expect(simulateOrders(true)).resolves.toBeDefined();
-});
+test.each([false, true])('only one carrier is booked (with race: %s)', (isStored) =>
+  expect(simulateOrders(isStored)).resolves.toBeDefined(),
+);

@@ -72,7 +72,7 @@ async function shareSeparateData(present: Queue, old: Queue): Promise<void> {
   const large = 'x'.repeat(5_000);
   await old.add(large, { id: 'a' });
   const later: JobHandler = (_, { retryAfter }) => Promise.reject(retryAfter(3_600_000));
-  const stop = start(present, later, { separateData: true });
+  const stop = start(present, later);
   await untilDelayed(present, 'a');
   await stop();
   await present.reschedule('a', 0);

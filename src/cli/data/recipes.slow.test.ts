@@ -65,12 +65,12 @@ test('undo and import bring back steps, data and a pause, but no cancelled job',
   for (const id of ['cancelled', 'a/b']) await jobs.add('x'.repeat(5_000), { id });
   const stop = new AbortController();
   await jobs.work(
-    async ({ id }, { checkpoint, sleep }) => {
-      await checkpoint('charge', () => id);
+    async ({ id }, { step, sleep }) => {
+      await step('charge', () => id);
       if (id === 'a/b') stop.abort();
       await sleep('night', 3_600_000);
     },
-    { signal: stop.signal, leaseTtlMs: 60_000, separateData: true },
+    { signal: stop.signal, leaseTtlMs: 60_000 },
   );
   await jobs.pause();
   const { revision } = await clerk.put('k', '');

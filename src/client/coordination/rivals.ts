@@ -1,5 +1,5 @@
 import { type Clock, onAbort, type Timer } from '../../io/index.ts';
-import { type Deferred, deferred } from '../../lib/index.ts';
+import { type Deferred, deferred, firstOf } from '../../lib/index.ts';
 import { CLERK_LIMITS } from '../limits.ts';
 
 /*
@@ -75,7 +75,7 @@ export class Turn {
         ? null
         : core.clock.setTimer(Math.min(limitMs, CLERK_LIMITS.timeoutMsMax), leave);
     const forgets = [onAbort(signal, leave), core.onClose(leave)];
-    const commits = await Promise.race([this.#ahead, left.promise]);
+    const commits = await firstOf([this.#ahead, left.promise]);
     timer?.cancel();
     for (const forget of forgets) forget();
     const hasWon = (commit: Commit | null): boolean =>

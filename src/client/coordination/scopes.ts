@@ -28,6 +28,10 @@ export interface Scope {
   readonly isOpen: () => boolean;
   /** Null for a step, and for a lock that is not granted yet. */
   key: HeldKey | null;
+  /** Others may hold it too, or it guards no data: a permit of many, or the claim of `once`. */
+  readonly isShared?: boolean;
+  /** For `clerk.lock`: the call of a handler that has asked for it, if that is known. */
+  readonly owner?: object | undefined;
   /** Its job's run has ended, so it must never return to the handler. */
   isAbandoned?: boolean;
 }
@@ -55,6 +59,7 @@ export interface Fence {
 interface Context {
   readonly scopes: readonly Entered[];
   readonly fences: readonly Fence[];
+  readonly owner?: object | undefined;
 }
 
 const OUTSIDE: Context = { scopes: [], fences: [] };
@@ -63,6 +68,8 @@ const scoped = new WeakSet<object>();
 const locks = new WeakMap<object, Entered>();
 /** It stays 0 in a process without jobs. */
 let serial = 0;
+/** True once a job may rely on a scope that `trackScopes` does not cover. */
+let isInUse = false;
 /** The calls of `trackScopes` that have not ended. */
 let tracked = 0;
 
@@ -74,7 +81,7 @@ export function trackScopes(): () => void {
   tracked++;
   return () => {
     // A Cloudflare Worker lacks `disable`.
-    if (--tracked === 0 && serial === 0 && !isWorkerd()) storage.disable();
+    if (--tracked === 0 && !isInUse && !isWorkerd()) storage.disable();
   };
 }
 
@@ -90,6 +97,7 @@ export function scopesSince(mark: number): Scope[] {
 
 export function runInScope<T>(scope: Scope, work: () => T): T {
   if (serial === 0 && tracked === 0) return work();
+  isInUse ||= serial > 0;
   if (scope.key !== null) scoped.add(scope.key);
   return storage.run(contextWith({ scope, serial }), work);
 }
@@ -100,7 +108,20 @@ export function runInScope<T>(scope: Scope, work: () => T): T {
  */
 export function runBehind<T>(fence: Fence, work: () => T): T {
   const outer = enclosingFences().filter(({ isOpen }) => isOpen);
-  return storage.run({ scopes: openScopes(), fences: [...outer, fence] }, work);
+  return storage.run(
+    { scopes: openScopes(), fences: [...outer, fence], owner: currentOwner() },
+    work,
+  );
+}
+
+/** Runs a job's handler. Call `trackScopes` first. */
+export function runAsOwner<T>(owner: object, work: () => T): T {
+  return storage.run({ ...(storage.getStore() ?? OUTSIDE), owner }, work);
+}
+
+/** The argument of the `runAsOwner` around the running code. */
+export function currentOwner(): object | undefined {
+  return storage.getStore()?.owner;
 }
 
 /** Starts work that does not belong to the holds around this call. */
@@ -136,10 +157,11 @@ export function enterLock<Key extends HeldKey | null>(
   acquiring: Promise<Key>,
 ): Promise<Key> {
   if (serial === 0) return acquiring;
+  isInUse = true;
   let isAcquiring = true;
   const isOpen = (): boolean =>
     scope.key === null ? isAcquiring : core.waiters.held.has(scope.key);
-  const scope: Scope = { what: `lock "${name}"`, key: null, isOpen };
+  const scope: Scope = { what: `lock "${name}"`, key: null, isOpen, owner: currentOwner() };
   const entered: Entered = { scope, serial, mayLeak: true };
   const settle = (key: HeldKey | null): void => {
     [isAcquiring, scope.key] = [false, key];
@@ -167,7 +189,7 @@ export function abandonScope(scope: Scope): void {
 }
 
 function contextWith(entered: Entered): Context {
-  return { scopes: [...openScopes(), entered], fences: enclosingFences() };
+  return { scopes: [...openScopes(), entered], fences: enclosingFences(), owner: currentOwner() };
 }
 
 function openScopes(): Entered[] {

@@ -7,6 +7,8 @@ import {
   encode,
   endOf,
   failureOf,
+  GUARDS,
+  guardName,
   ifReadable,
   type Keys,
   type Located,
@@ -459,6 +461,11 @@ async function planRetry(
   const compares = [fenceOf({ entry }), ...ofKey];
   const names = plan.reopened(options);
   const reopened = names.map((name) => reopenStep(keys, failure, rows, name));
+  if (options.force === true && plan.replayCheck !== null) {
+    const put =
+      keys.checkpointsOf(id, null) + failure.order + GUARDS + guardName('waiver', plan.replayCheck);
+    reopened.unshift([{ put, value: encode({ atMs: Date.now() }) }]);
+  }
   // The last steps are sent first, so the doubt is stored before its reason is deleted.
   for (const [name, { createRevision: _, ...row }] of rows.retries) {
     const put = keys.checkpointsOf(id, failure.order, 'retries') + name;

@@ -20,7 +20,8 @@ export interface RetryChoice {
   /**
    * All steps in doubt run again, also after a refund. If the job did not fail with a `StepError`,
    * so do all handled failures. It also retries a job that a newer one with its deduplication key
-   * has followed, and removes a job in the `failureQueue` that has begun.
+   * has followed, and removes a job in the `failureQueue` that has begun. A job that a check of its
+   * replay has failed goes on without that check.
    */
   readonly force?: boolean;
   /**
@@ -67,11 +68,18 @@ export class RetryPlan {
   readonly open: readonly string[];
   /** `retry` refuses the job without a choice, unless this is empty. */
   readonly inDoubt: readonly string[];
+  /** The check of a replay that has failed the job. See `../steps/replay-check.ts`. */
+  readonly replayCheck: string | null;
   readonly #rows: JobRows;
   readonly #thrown: readonly string[] | undefined;
 
-  constructor({ failedSteps }: Pick<StoredFailure, 'failedSteps'>, rows: JobRows) {
+  constructor(
+    { failedSteps, errorFields }: Pick<StoredFailure, 'failedSteps' | 'errorFields'>,
+    rows: JobRows,
+  ) {
     const { steps, retries } = rows;
+    const check = errorFields?.['replayCheck'];
+    this.replayCheck = typeof check === 'string' ? check : null;
     this.#rows = rows;
     this.#thrown = failedSteps;
     this.open = [...new Set([...steps.keys(), ...retries.keys()])].filter(
@@ -91,12 +99,13 @@ export class RetryPlan {
     const named = [from].flat();
     return this.open.filter((name) => {
       if (named.includes(name) || named.includes(this.#outerOf(name))) return true;
-      if (this.#isHandled(name)) return force && (!this.#thrown || this.#isThrown(name));
+      if (this.#isHandled(name))
+        return force && (this.#thrown ? this.#isThrown(name) : this.replayCheck === null);
       return force || !this.inDoubt.includes(name);
     });
   }
 
-  /** A checkpoint stores a failure only after the handler has acted on it. */
+  /** Up to 0.9.0, `checkpoint` stored a failure without attempts, once the handler had acted on it. */
   #isHandled(name: string): boolean {
     const { steps, retries } = this.#rows;
     return (

@@ -34,7 +34,6 @@ import {
 import { lacksData, withData } from '../records/separate-data.ts';
 import {
   filled,
-  type JobRows,
   readRows,
   shownEntry,
   type TimelineEntry,
@@ -277,11 +276,9 @@ export async function inspectJob(
   const shown = isRunning ? { ...job, ...(await runReader(queue)(entry)) } : job;
   const entries = timelineOf(rows).map((each) => shownEntry(each, failure === null));
   const timeline = withLostWaits(entries, job);
-  const missing = isRunning || job.state === 'ready' ? missingCallOf(rows) : null;
-  const { errorAt: _, ...undated } = shown;
   const { open = [], inDoubt = [] } = failure === null ? {} : new RetryPlan(failure, rows);
   return {
-    ...(missing === null ? shown : { ...undated, ...missing }),
+    ...shown,
     ...(isRunning && { waitsFor: eventsOfWideRun(timeline) }),
     progress: status.state === 'pending' ? status.progress : failure?.progress,
     worker,
@@ -290,16 +287,6 @@ export async function inspectJob(
     failedSteps: open.map((name) => ({ name, isInDoubt: inDoubt.includes(name) })),
     checkpoints,
   };
-}
-
-/** A replay that waits for a call shows that as its error. See `steps/inferred-races.ts`. */
-function missingCallOf({ steps, waits }: JobRows): Partial<ListedJob> | null {
-  const { missing } = [...steps.values(), ...waits.values()].find((row) => row.missing) ?? {};
-  if (missing === undefined) return null;
-  const said = `the job waits for its handler to call ${JSON.stringify(missing.name)}`;
-  const advice = 'if you have removed that step, or it now comes later, add it to removedSteps';
-  const cure = "with race and removedSteps: 'any', no job waits so long";
-  return { error: `${said}; ${advice}; ${cure}`, stack: null, errorFields: null };
 }
 
 /** A job with many calls can wait in its worker's memory, so its own value names no events. */

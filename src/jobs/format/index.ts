@@ -29,6 +29,9 @@ export {
 export {
   afterFolder,
   FOREIGN,
+  GUARDS,
+  type GuardKind,
+  guardName,
   Keys,
   NEVER_MS,
   orderOf,
@@ -59,6 +62,7 @@ export {
   rowOf,
   type StoredAttempts,
   type StoredCall,
+  type StoredDecision,
   type StoredEvent,
   type StoredOutcome,
   type StoredRace,

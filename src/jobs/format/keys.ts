@@ -25,6 +25,16 @@ export const SECTIONS = {
 
 export type Section = keyof typeof SECTIONS;
 
+/** The rows that keep a replay from acting otherwise. They sort between events and races. */
+export const GUARDS = '.guards/';
+
+/** The end of a `Promise.race`, or an operator's leave to go on without one check. */
+export type GuardKind = 'decision' | 'waiver';
+
+export function guardName(kind: GuardKind, name: string): string {
+  return `${kind}/${name}`;
+}
+
 /** The keys of one queue. Fields are prefixes, except `paused`, `rate`, `settings` and `offset`. */
 export class Keys {
   readonly name: string;

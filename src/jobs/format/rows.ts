@@ -10,6 +10,7 @@ import { decode, type JobAddress } from './values.ts';
  *   .retries/NAME   StoredAttempts
  *   .waits/NAME     StoredWait of a `waitFor`
  *   .events/NAME    StoredEvent
+ *   .guards/NAME    StoredDecision, or a StoredValue without value for a waiver
  *   .data           StoredValue
  *
  * A `fanOut` also has a StoredChild for each pending child, and a StoredValue for each page.
@@ -21,27 +22,19 @@ interface Ordered {
   readonly position?: number;
   /** A later run may never ask for this outcome. */
   readonly isOptional?: true | undefined;
-  /** A run has gone on without this call. */
-  readonly isSkipped?: true | undefined;
-  /** This call will probably not come: a run has waited for it in vain. */
-  readonly isOverdue?: true | undefined;
   /** The call began when the handler had got the outcomes up to this position. */
   readonly seenPosition?: number | undefined;
-  /** True if the call came before a replay had got all stored outcomes. Older rows lack it. */
-  readonly isAdded?: boolean | undefined;
-  /** The starts of some other steps that were open, by name. Older rows lack it. */
-  readonly openCalls?: Readonly<Record<string, number>>;
-  /** This outcome waits until the handler makes the call `name`. */
-  readonly missing?: { readonly name: string; readonly waitedMs: number } | undefined;
+  /** The races before this call have left their decisions. Releases up to 0.9.0 stored none. */
+  readonly isObserved?: true | undefined;
 }
 
-/** The value or the final error of a step, a checkpoint, a `child` or a `fanOut`. */
+/** The value or the final error of a step, a `child` or a `fanOut`. */
 export interface StoredOutcome extends Ordered {
   /** Its end. */
   readonly atMs: number;
   readonly startedMs?: number;
   readonly value?: unknown;
-  /** The fields of a step's final error, or of a checkpoint's caught one. */
+  /** The fields of a step's final error. */
   readonly caught?: Record<string, unknown>;
   /** Steps and sleeps share their keys, and only a sleep has this field. */
   readonly dueMs?: undefined;
@@ -60,8 +53,6 @@ export interface StoredWait extends Ordered {
   readonly value?: unknown;
   /** The wait has ended without an event. */
   readonly isTimeout?: true | undefined;
-  /** A later run called this wait then, after new steps. They have not overlapped it. */
-  readonly calledMs?: number;
 }
 
 /** The failed attempts of a step, or the progress of a call of `child` or `fanOut`. */
@@ -113,6 +104,25 @@ export interface StoredRace {
   readonly calls?: readonly string[] | undefined;
 }
 
+/** The end of a `Promise.race` or `Promise.any`. See `../steps/race-guard.ts`. */
+export interface StoredDecision {
+  readonly atMs: number;
+  /** The index of the branch that has won, and the number of all. */
+  readonly winner: number;
+  readonly branches: number;
+  /** The races that were open when this one began. */
+  readonly depth: number;
+  /** The handler's last outcome before the end, as `SECTIONS` and name, and its position. */
+  readonly after?: string | undefined;
+  readonly afterPosition: number;
+  /** That outcome has ended the winner, with no `await` outside steps between them. */
+  readonly isDirect?: true | undefined;
+  /** That outcome came before the race began. */
+  readonly isEarly?: true | undefined;
+  /** The branches that were the very promise of a call. Absent if there were none, or many. */
+  readonly calls?: readonly string[] | undefined;
+}
+
 /** An event, the end of a child, or the timeout that came first. */
 export interface StoredEvent {
   /** Its arrival. */
@@ -144,7 +154,13 @@ export interface StoredError {
 
 /** A row that a call of a handler leaves, and that a replay reads. */
 export type StoredCall = StoredOutcome | StoredWait | StoredAttempts;
-export type StoredRow = StoredCall | StoredRace | StoredEvent | StoredChild | StoredValue;
+export type StoredRow =
+  | StoredCall
+  | StoredRace
+  | StoredDecision
+  | StoredEvent
+  | StoredChild
+  | StoredValue;
 
 /** The kind of row in each section of a job's keys. */
 export interface RowIn {

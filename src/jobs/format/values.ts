@@ -66,8 +66,6 @@ export interface StoredJob {
   readonly rechecks?: number | undefined;
   /** The last report of the runs that have ended. The status has that of the present run. */
   readonly progress?: unknown;
-  /** The last run has failed after a report, so the next one may report from its start. */
-  readonly isProgressOld?: true | undefined;
   readonly keepHistory?: true | undefined;
   /** The options of its producer that the other fields do not show. See `records/settings.ts`. */
   readonly given?: readonly ('id' | 'keepMs' | 'keepHistory')[] | undefined;

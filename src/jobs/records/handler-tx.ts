@@ -12,7 +12,7 @@ type Writer = Pick<Transaction, 'step' | 'require'>;
 
 const byTx = new WeakMap<object, HandlerTx>();
 
-/** The transaction of a handler or a checkpoint, with the use that was made of it. */
+/** The transaction of a handler or a step, with the use that was made of it. */
 export class HandlerTx {
   /** If false, the job's completion can share a command. */
   isUsed = false;

@@ -10,7 +10,7 @@ export const QUEUE_LIMITS = {
   givenIdQuotaShareMax: 0.5,
   /** Bytes of a job's data or result as JSON. On etcd, a job and a full `move` share 1.5 MiB. */
   valueBytesMax: 256 * 1024,
-  /** With `separateData`, data of this size get a row of their own. */
+  /** Data of this size get a row of their own when their job is delayed. */
   separateBytesMin: 4 * 1024,
   /** A report of progress is part of the job's status, which each move writes. */
   progressBytesMax: 4 * 1024,

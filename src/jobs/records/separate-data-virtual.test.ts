@@ -13,7 +13,7 @@ import { down, HOUR_MS, type Scene, withQueue } from '../testing/job-scene.ts';
 const FIXTURE = fileURLToPath(new URL('../golden/format-2.json', import.meta.url));
 const LARGE = { text: 'é'.repeat(2_100) };
 const DATA_ROW = /\.data$/;
-const SEPARATE = { separateData: true, backoffMs: 100, onError() {} };
+const SEPARATE = { backoffMs: 100, onError() {} };
 
 const asleep: JobHandler = ({ data }, { sleep }) => sleep('night', HOUR_MS).then(() => data);
 
@@ -33,18 +33,15 @@ async function keysOf(clerk: Clerk): Promise<string[]> {
   return (await clerk.range({ prefix: 'queue/' })).entries.map(({ key }) => key);
 }
 
-slow.each([
-  { separateData: true, copies: 3 },
-  { separateData: false, copies: 32 },
-])('with separateData $separateData, ten sleeps leave $copies copies of the data', (row) =>
+slow('ten sleeps leave three copies of the data', () =>
   withQueue(async ({ clerk, jobs, work, end }) => {
     await jobs.add(LARGE, { id: 'a' });
     const handler: JobHandler = async (_, { sleep }) => {
       for (let n = 0; n < 10; n++) await sleep(`${n}`, 2_000);
     };
-    work(handler, { separateData: row.separateData });
+    work(handler);
     await end();
-    expect(await countCopies(clerk)).toBe(row.copies);
+    expect(await countCopies(clerk)).toBe(3);
   }),
 );
 
@@ -54,12 +51,12 @@ const STORY = fc.record({
   group: fc.boolean(),
   keepHistory: fc.boolean(),
   isCancelled: fc.boolean(),
-  /** The end of each run, and whether its worker has the option. */
-  runs: fc.array(fc.tuple(fc.constantFrom(...ENDS), fc.boolean()), { minLength: 1, maxLength: 5 }),
+  /** The end of each run. */
+  runs: fc.array(fc.constantFrom(...ENDS), { minLength: 1, maxLength: 5 }),
 });
 
 /** Runs the job once. Returns the data that handler and hooks have got. */
-async function runOnce(scene: Scene, at: number, end: string, separateData: boolean) {
+async function runOnce(scene: Scene, at: number, end: string) {
   const seen: unknown[] = [];
   const handler: JobHandler = async ({ data }, { sleep, waitFor, signal }) => {
     seen.push(data);
@@ -69,7 +66,6 @@ async function runOnce(scene: Scene, at: number, end: string, separateData: bool
     down();
   };
   const stop = scene.work(handler, {
-    separateData,
     attempts: 9,
     backoffMs: HOUR_MS,
     graceMs: 0,
@@ -87,9 +83,9 @@ slow('however its runs end, everybody sees the data of a job, and no row outlast
     withQueue(async (scene) => {
       const { clerk, jobs, work, end } = scene;
       await jobs.add(data, { id: 'a', keepHistory, ...(group && { group: 'g' }) });
-      for (const [at, [how, separateData]] of runs.entries()) {
+      for (const [at, how] of runs.entries()) {
         if (at > 0 && !(await jobs.retry('a', { force: true }))) await jobs.reschedule('a', 0);
-        const seen = await runOnce(scene, at, how, separateData);
+        const seen = await runOnce(scene, at, how);
         expect(seen).not.toEqual([]);
         const job = await jobs.inspect('a');
         const [listed] = (await jobs.list(job?.state ?? 'ready')).jobs;
@@ -166,11 +162,13 @@ slow('separate data are stored as in the fixture', async () => {
     await jobs.add(LARGE, { id: 'a' });
     await wait(1_500, work(asleep, SEPARATE)).then((stop) => stop());
     const { entries } = await clerk.range({ prefix: '' }, { as: 'json' });
-    stored = JSON.stringify(Object.fromEntries(entries.map((e) => [e.key, e.value])), null, 2)
+    const rows = entries.filter(({ key }) => !key.includes('/control/'));
+    stored = JSON.stringify(Object.fromEntries(rows.map((e) => [e.key, e.value])), null, 2)
       .replace(/\d{16}-[0-9a-f]{15}-\w{8}/g, 'ORDER')
       .replace(/(?<=Ms": |\/00)\d{13}/g, '1000000000000')
       // These optional fields are younger than the fixture. format-1-replay.json has them.
-      .replace(/,\s+"seenPosition": 0,\s+"isAdded": false/, '')
+      .replace(/,\s+"seenPosition": 0,\s+"isObserved": true/, '')
+      .replace(/,\s+"suspendedBy": "[^"]*"/, '')
       .replace(/é+/, 'large');
   });
   await expect(`${stored}\n`).toMatchFileSnapshot(FIXTURE);

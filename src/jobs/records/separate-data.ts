@@ -14,8 +14,8 @@ import { QUEUE_LIMITS } from './limits.ts';
 import type { Access } from './lookup.ts';
 
 /*
- * Each move of a job copies its value into the history, and a sleep takes three moves. With the
- * option `separateData`, a worker therefore stores large data once, in a row beside the job's
+ * Each move of a job copies its value into the history, and a sleep takes three moves. A
+ * worker therefore stores large data once, in a row beside the job's
  * steps. It does so when it first delays the job, so a job that runs only once pays nothing.
  *
  * The row is written together with the job's `hasSeparateData`, and never changes. It goes with the
@@ -26,12 +26,11 @@ import type { Access } from './lookup.ts';
 /** The job's field after a move, and the step that stores or deletes the row of its data. */
 type DataMove = { readonly hasSeparateData: true | undefined; readonly steps: Step[] };
 
-/** Gives the data of a job that is delayed a row, if `isWanted` and if they are large. */
-export function separated(keys: Keys, { entry, job }: Located, isWanted = false): DataMove {
+/** Gives the data of a job that is delayed a row, if they are large. */
+export function separated(keys: Keys, { entry, job }: Located): DataMove {
   const { hasSeparateData } = job;
   // Only a job that has run gets its rows deleted, and is safe from `replace`.
-  const json =
-    !isWanted || hasSeparateData || runsOf(job) === 0 ? '' : (JSON.stringify(job.data) ?? '');
+  const json = hasSeparateData || runsOf(job) === 0 ? '' : (JSON.stringify(job.data) ?? '');
   if (Buffer.byteLength(json) < QUEUE_LIMITS.separateBytesMin)
     return { hasSeparateData, steps: [] };
   const put = keys.dataOf(job.id, orderOf(entry.key));

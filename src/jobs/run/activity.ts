@@ -8,8 +8,8 @@ export class RunningFunctions {
   sinceMs: number | null = Date.now();
   /** True once the handler itself has asked for its signal. Its steps get the same one. */
   usesSignal = false;
-  /** The number of steps that have begun. A retry is no sign of progress. */
-  begunSteps = 0;
+  /** True once the handler has entered a `workflow`. */
+  isWorkflow = false;
   /** The attempts of steps among them, the oldest first. */
   #runningAttempts: Set<Attempt> | null = null;
   #count = 0;
@@ -27,7 +27,6 @@ export class RunningFunctions {
   begin(attempt: Attempt | null): () => void {
     let hasEnded = false;
     this.#count++;
-    if (attempt?.attempt === 1) this.begunSteps++;
     if (attempt !== null)
       this.#runningAttempts = (this.#runningAttempts ?? new Set<Attempt>()).add(attempt);
     return () => {

@@ -42,18 +42,14 @@ export interface Job<Data = unknown> {
   readonly addedAt: Date;
 }
 
-/** The argument of a checkpoint's function. */
-export interface CheckpointRun<D extends ValueAs = 'text'> {
+/** The argument of a step's function. */
+export interface StepRun<D extends ValueAs = 'text'> {
   /** Commits once, together with the function's value. */
   readonly tx: Transaction<D>;
   /** An idempotency key for external services. It is the same in each attempt. */
   readonly key: string;
   /** Aborted with the handler's signal, and after a step's `timeoutMs`. */
   readonly signal: AbortSignal;
-}
-
-/** The argument of a step's function. */
-export interface StepRun<D extends ValueAs = 'text'> extends CheckpointRun<D> {
   /** Counts from 1. An attempt that a crash or a conflict cuts short is repeated. */
   readonly attempt: number;
 }
@@ -69,21 +65,28 @@ export interface StepOptions
 export interface WaitOptions {
   /** It counts from the first run that reaches the call. Default: no limit. */
   readonly timeoutMs?: number;
-  /**
-   * The data null arrive as undefined, so null means only the timeout. Default: true in a
-   * `workflow`. Elsewhere they arrive as null, and cause a warning if the wait has a timeout.
-   */
-  readonly nullAsUndefined?: boolean;
 }
 
 /** Options of `child`. `keepMs` and `keepHistory` default to those of the parent. */
 export interface ChildOptions extends JobOptions {
   /**
-   * The name of the child's queue, in the parent's namespace. Default: the parent's queue. The
-   * workers of both queues need the right to write both.
+   * The name of the child's queue, in the parent's namespace. You can also give the result of
+   * `queue`, whose types then check the call. Default: the parent's queue. The workers of both
+   * queues need the right to write both.
    */
   readonly queue?: string;
 }
+
+/** The result of `queue`. `child` and `fanOut` take the types of its data and its result. */
+export interface ChildQueue<Data = never, Result = unknown> {
+  add(data: Data, options: never): unknown;
+  result(id: string): Promise<Result>;
+}
+
+export type ChildData<Of> = Of extends ChildQueue<infer Data> ? Data : never;
+export type ChildResult<Of> =
+  Of extends ChildQueue<never, infer Result> ? Jsonified<Result> : never;
+export type WithQueue<Options, Of> = Omit<Options, 'queue'> & { readonly queue: Of };
 
 /** The second argument of a handler. */
 export interface JobRun<D extends ValueAs = 'text'> {
@@ -133,14 +136,17 @@ export interface JobRun<D extends ValueAs = 'text'> {
    * @example
    * jobs.work(workflow((job, { child }) => child<number>('icon', job.data, { queue: 'images' })));
    */
-  readonly child: <T = unknown>(
-    name: string,
-    data: unknown,
-    options?: ChildOptions,
-  ) => Promise<Jsonified<T>>;
+  readonly child: {
+    <Of extends ChildQueue>(
+      name: string,
+      data: ChildData<Of>,
+      options: WithQueue<ChildOptions, Of>,
+    ): Promise<ChildResult<Of>>;
+    <T = unknown>(name: string, data: unknown, options?: ChildOptions): Promise<Jsonified<T>>;
+  };
   /**
-   * Suspends the job until this event is sent. Returns its data, or null at the timeout. Outside a
-   * `workflow`, the data can be null too. See docs/reference/JOBS.md#sleeps-and-waits.
+   * Suspends the job until this event is sent. Returns its data, or null at the timeout. The data
+   * null arrive as undefined. See docs/reference/JOBS.md#sleeps-and-waits.
    * @example
    * jobs.work(workflow(async (job, { waitFor }) => {
    *   const payment = await waitFor('paid', { timeoutMs: 86_400_000 });
@@ -152,22 +158,13 @@ export interface JobRun<D extends ValueAs = 'text'> {
     options?: WaitOptions,
   ) => Promise<Jsonified<T> | null>;
   /**
-   * Stores a value as `step` does, but throws the first error. If the handler goes on, later runs
-   * get a copy of that error. If the handler rethrows it, the checkpoint runs again.
-   * @deprecated Use `step`, because the first error may be temporary.
-   */
-  readonly checkpoint: <T>(
-    name: string,
-    work: (run: CheckpointRun<D>) => T | Promise<T>,
-  ) => Promise<T>;
-  /**
    * Suspends the job for `ms` milliseconds, counted from the first run that reaches the call. The
    * handler then starts again from the top, and this call returns. See
    * docs/reference/JOBS.md#sleeps-and-waits.
    */
   readonly sleep: (name: string, ms: number) => Promise<void>;
   /**
-   * Throw the result to run the handler, or the step around the call, again after `ms`
+   * Throw or return the result to run the handler, or the step around the call, again after `ms`
    * milliseconds. That costs no attempt.
    * @example
    * jobs.work(async (job, { retryAfter }) => {
@@ -237,15 +234,10 @@ export interface WorkOptions<Data = unknown, Result = unknown, J = Job<Data>> {
   /**
    * Other jobs run during a step's short backoff, so a failing partner does not hold them up. More
    * handlers can then have begun than `concurrency` says. Give false if handlers borrow a
-   * connection outside their steps, or if steps or plain handlers take over ten minutes. See
+   * connection outside their steps. A run that gets no slot back for a minute is suspended. See
    * docs/reference/JOBS.md#pauses-between-attempts. Default: true only for a `workflow`.
    */
   readonly freeSlotInBackoff?: boolean;
-  /**
-   * Stores data of 4 KiB or more once, instead of copying them at each sleep, wait and retry of
-   * their job. See docs/reference/JOBS.md#large-data. Default: true only for a `workflow`.
-   */
-  readonly separateData?: boolean;
   /**
    * While it has no job, the worker takes one that its own clerk adds, together with the
    * `add`. The job begins about a third sooner. But other workers cannot get it if this process
@@ -288,16 +280,6 @@ export interface WorkOptions<Data = unknown, Result = unknown, J = Job<Data>> {
    */
   readonly timeoutMs?: number;
   /**
-   * Says which stored steps, sleeps and waits the handler may leave out. A `workflow` always has
-   * `'any'`, which needs `race` in place of `Promise.race`. You can then add, remove and move steps
-   * while jobs are in flight, and a missing step costs a job a second.
-   *
-   * A handler with `Promise.race` can give a list of names instead, or a function that returns true
-   * for them. With a list, and without this option, a job can wait up to 30 minutes for a missing
-   * step. With a list, it then fails. See docs/reference/JOBS.md#races-on-replay.
-   */
-  readonly removedSteps?: 'any' | readonly string[] | ((name: string, job: J) => boolean);
-  /**
    * Gets the error of each failed run, and of each failed attempt of a step. If a worker loses its
    * lease, the worker that recovers the job gets LEASE_LOST. A throw ends the worker. Default: a
    * process warning.
@@ -329,7 +311,7 @@ export interface WorkOptions<Data = unknown, Result = unknown, J = Job<Data>> {
   readonly keepFailedMs?: number;
   /**
    * Stops the worker. It takes no more jobs, and begins no new step, except inside a lock in which
-   * it has run one. A handler that has only used `checkpoint` goes on for half of `graceMs`.
+   * it has run one.
    */
   readonly signal?: AbortSignal;
   /**
@@ -365,8 +347,6 @@ export interface WorkerContext extends RecipeContext {
   readonly names?: ReadonlySet<string>;
   /** `globalConcurrency` and `rate` follow the queue's settings, and are never null. */
   readonly options: WorkOptions;
-  /** The default of that option of `waitFor`. Only the run of a `workflow` has it. */
-  readonly nullAsUndefined?: true;
   /** Its name in keys. It is never used again. */
   readonly worker: string;
   /** Aborted when the worker must end at once. The reason says why. */

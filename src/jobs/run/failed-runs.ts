@@ -104,10 +104,10 @@ export async function postpone(
   { dueMs, suspension }: Postponement,
   kept: Pick<StoredJob, 'lingerMs' | 'suspendedBy'> = {},
 ): Promise<Located | null> {
-  const { keys, options } = context;
+  const { keys } = context;
   const end = { type: 'postponed', dueMs, hasProgress: false } as const;
   const { counters } = nextState(taken.job, end, retryPolicyOf(context));
-  const { hasSeparateData, steps } = separated(keys, taken, options.separateData);
+  const { hasSeparateData, steps } = separated(keys, taken);
   const changes = { ...kept, ...counters, dueMs, ...suspension?.fields, hasSeparateData };
   const job = { ...taken.job, ...changes };
   const order = orderOf(taken.entry.key);
@@ -201,7 +201,7 @@ export async function recordError(
   const { id, attempts: failedAttempts } = job;
   const hasFailed = next.action === 'fail';
   const place = { entry: taken.entry, job };
-  const data = hasFailed ? rejoined(keys, place) : separated(keys, place, options.separateData);
+  const data = hasFailed ? rejoined(keys, place) : separated(keys, place);
   const changes = {
     ...next.counters,
     stack: end.type === 'workerLost' ? undefined : stackOf(error),
@@ -209,7 +209,6 @@ export async function recordError(
     errorMs: Date.now(),
     error: text,
     hasSeparateData: data.hasSeparateData,
-    isProgressOld: job.progress !== undefined || undefined,
   };
   const failedSteps = steps.length > 0 ? steps : undefined;
   const told = hasFailed ? tellParent(keys, job, { code: 'JOB_FAILED', message: text }) : [];

@@ -136,18 +136,18 @@ slow('a failed child and its parent add one job each, also to the queue of the p
   }),
 );
 
-slow.each([false, true])('the largest data arrive whole (separateData: %s)', (separateData) =>
+slow('the largest data arrive whole', () =>
   withQueue(async ({ clerk, jobs, work, end }) => {
     const [data, id] = ['x'.repeat(QUEUE_LIMITS.valueBytesMax - 2), '\0'.repeat(1_024)];
     await jobs.add(data, { id, name: id, group: 'g', keepHistory: true });
     await jobs.add(data, { group: 'g', id: 'next' });
-    work((job) => job.id === id && crash(clerk), { ...OPTIONS, separateData });
+    work((job) => job.id === id && crash(clerk), OPTIONS);
     expect(await end('next')).toBe(false);
     const failures = queue<JobFailure>(clerk, 'failures');
     const [{ id: added = '' } = {}] = (await failures.list('ready')).jobs;
     work(
       (job) => (job.attempt === 1 ? down() : Object(job.data).data === data),
-      { ...OPTIONS, failureQueue: 'last', separateData },
+      { ...OPTIONS, failureQueue: 'last' },
       queue(clerk, 'failures'),
     );
     expect(await failures.result(added)).toBe(true);
@@ -158,7 +158,7 @@ slow.each([false, true])('the largest data arrive whole (separateData: %s)', (se
 slow('a job whose separate data were deleted adds a job without data', () =>
   withQueue(async ({ clerk, jobs, work, end }) => {
     await jobs.add('x'.repeat(5_000), { id: 'a' });
-    work((_, run) => run.sleep('rest', 5_000), { ...OPTIONS, separateData: true });
+    work((_, run) => run.sleep('rest', 5_000), OPTIONS);
     await sleep(1_000);
     await clerk.delete({ prefix: KEYS.checkpoints });
     await end();

@@ -1,7 +1,14 @@
 import { KvError } from '../../api/index.ts';
 import type { Jsonified } from '../../work/index.ts';
 import type { StepError } from '../records/step-error.ts';
-import type { ChildOptions, JobRun } from './context.ts';
+import type {
+  ChildData,
+  ChildOptions,
+  ChildQueue,
+  ChildResult,
+  JobRun,
+  WithQueue,
+} from './context.ts';
 
 /** The hidden method of a handler's second argument. A new member of `JobRun` would break fakes. */
 export const FAN_OUT = Symbol.for('quorate.fanOut');
@@ -36,13 +43,25 @@ export type FanOutResult<T = unknown> =
  *   return ends.filter((end) => end.status === 'rejected').length;
  * });
  */
+export function fanOut<Of extends ChildQueue, Item extends ChildData<Of>>(
+  run: Omit<JobRun, 'tx'>,
+  name: string,
+  items: readonly Item[],
+  options: WithQueue<FanOutOptions<Item>, Of>,
+): Promise<FanOutResult<ChildResult<Of>>[]>;
 // biome-ignore lint/suspicious/noExplicitAny: a call that gives `T` cannot infer `Item`.
 export function fanOut<T = unknown, Item = any>(
   run: Omit<JobRun, 'tx'>,
   name: string,
   items: readonly Item[],
   options?: FanOutOptions<Item>,
-): Promise<FanOutResult<Jsonified<T>>[]> {
+): Promise<FanOutResult<Jsonified<T>>[]>;
+export function fanOut(
+  run: Omit<JobRun, 'tx'>,
+  name: string,
+  items: readonly unknown[],
+  options?: object,
+): Promise<FanOutResult[]> {
   const method = Object(run)[FAN_OUT];
   if (typeof method === 'function') return method(name, items, options);
   const said = "fanOut: run must be the whole second argument of a job's handler";

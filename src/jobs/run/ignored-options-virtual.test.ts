@@ -32,8 +32,6 @@ test.each<[StepOptions, string]>([
 test.each(
   Object.entries<(run: JobRun, name: string, options: object) => Promise<unknown>>({
     step: (run, name, options) => run.step(name, () => 1, options),
-    checkpoint: (run, name, options) =>
-      Reflect.apply(run.checkpoint, run, [name, () => 1, options]),
     sleep: (run, name, options) => Reflect.apply(run.sleep, run, [name, 60_000, options]),
     waitFor: (run, name, options) => run.waitFor(name, { timeoutMs: 60_000, ...options }),
     child: (run, name, options) => run.child(name, 1, { ...CHILDREN, ...options }),

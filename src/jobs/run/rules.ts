@@ -83,7 +83,7 @@ export const ADD_RULES: Rules<AddOptions> = {
   deduplication: DEDUPLICATION,
   tx: withMethod('step', 'the tx of a handler, a recipe or clerk.atomically'),
 };
-export const CHILD_RULES: Rules<ChildOptions> = { queue: NAME, ...JOB_RULES };
+export const CHILD_RULES: Rules<ChildOptions> = { queue: QUEUE, ...JOB_RULES };
 export const FAN_OUT_RULES: Rules<FanOutOptions> = {
   ...CHILD_RULES,
   pendingMax: integer(1, QUEUE_LIMITS.fanOutPendingMax),
@@ -135,24 +135,17 @@ export const STEP_RULES: Rules<StepOptions> = {
   retryIf: FUNCTION,
   timeoutMs: integer(1, timerMsMax),
 };
-const REMOVED_STEPS: Rule = {
-  expected: "'any', an array of names, or a function that takes a name",
-  accepts: (given) =>
-    Array.isArray(given) ? given.every(NAME.accepts) : given === 'any' || FUNCTION.accepts(given),
-};
 export const WORK_RULES: Rules<WorkOptions> = {
   ...HOLD_RULES,
   concurrency: integer(1, QUEUE_LIMITS.concurrencyMax),
   prefetch: PREFETCH,
   rate: orNull(RATE),
   ...STEP_RULES,
-  removedSteps: REMOVED_STEPS,
   onError: FUNCTION,
   reportOnce: BOOLEAN,
   onCompleted: FUNCTION,
   onFailed: FUNCTION,
   freeSlotInBackoff: BOOLEAN,
-  separateData: BOOLEAN,
   takeOwnJobs: BOOLEAN,
   globalConcurrency: orNull(integer(1, QUEUE_LIMITS.concurrencyMax)),
   keepFailedMs: KEEP,
@@ -167,7 +160,7 @@ export const LIST_RULES = { ...PAGE_RULES, after: STRING, newestFirst: BOOLEAN }
 export const COUNTS_RULES = { ...CALL_RULES, withDone: BOOLEAN };
 
 export const RACE_RULES: Rules<RaceOptions> = { firstSuccess: BOOLEAN };
-export const WAIT_RULES = { timeoutMs: DELAY, nullAsUndefined: BOOLEAN };
+export const WAIT_RULES = { timeoutMs: DELAY };
 
 /** Null removes a stored value. */
 function orNull(rule: Rule): Rule {

@@ -90,60 +90,22 @@ test('a paused run gets a slot in a paused queue', () =>
     expect(await end()).toBe(true);
   }));
 
-/** Job `a` pauses after its first attempt, and lends the only slot to job `b`. */
-function withLentSlot(
-  isWorkflow: boolean,
-  other: (held: Promise<unknown>) => JobHandler,
-  check: (retriedAfterMinutes: number) => void,
-): Promise<void> {
-  return withJob(async ({ jobs, work }) => {
-    let held: Promise<unknown> = Promise.resolve();
+test.each([
+  [50_000, 1],
+  [12 * 60_000, 2],
+])('a paused workflow never runs beside a job of %i ms, and needs %i runs', (longMs, runs) =>
+  withJob(async ({ jobs, work }) => {
     await jobs.add(2, { id: 'b' });
-    const paused: JobHandler = (_, { step }) => {
-      held = step('call', ({ attempt }) => (attempt > 1 ? Date.now() : down()));
-      return held;
-    };
-    const first = isWorkflow ? workflow(paused) : paused;
-    const startMs = Date.now();
-    work((job, run) => (job.id === 'a' ? first : other(held))(job, run), {
-      ...(isWorkflow ? quiet : freeing),
+    const paused = workflow((_, { step }) =>
+      step('call', ({ attempt }) => (attempt > 1 ? Date.now() : down())),
+    );
+    work((job, run) => (job.id === 'a' ? paused(job, run) : wait(longMs).then(Date.now)), {
+      ...quiet,
       leaseTtlMs: HOUR_MS,
     });
-    await jobs.result('b');
-    check(Math.floor((Number(await jobs.result('a')) - startMs) / 60_000));
-  });
-}
-
-// Only a workflow that stands before its first call shows that the program is wrong.
-some.each<[string, boolean, (held: Promise<unknown>) => JobHandler, number, boolean]>([
-  ['a plain handler', false, (held) => () => held, 1, false],
-  ['a plain handler', true, (held) => () => held, 10, false],
-  ['a step', false, (held) => (_, run) => run.step('query', () => held), 10, false],
-  ['a workflow', true, (held) => workflow(() => held), 1, true],
-])(
-  '%s that needs the connection of a paused job (workflow: %s) causes no deadlock',
-  (_, isWorkflow, other, minutes, warns) =>
-    withLentSlot(isWorkflow, other, (after) => {
-      expect(after).toBe(minutes);
-      expect(warnings()).toMatch(warns ? /^.*exceeds concurrency.*freeSlotInBackoff.*\n$/ : /^$/);
-    }),
-);
-
-test.each<[string, JobHandler, number]>([
-  ['a plain handler', () => wait(9 * 60_000), 9],
-  [
-    'a row of steps',
-    workflow(async (_, { step }) => {
-      for (const name of 'abcd') await step(name, () => wait(3 * 60_000));
-    }),
-    12,
-  ],
-])('%s may use the slot of a paused workflow for minutes', (_, handler, minutes) =>
-  withLentSlot(
-    true,
-    () => handler,
-    (after) => expect([after, warnings()]).toEqual([minutes, '']),
-  ),
+    expect(await jobs.result('a')).toBeGreaterThanOrEqual(Number(await jobs.result('b')));
+    expect([await jobs.inspect('a'), warnings()]).toMatchObject([{ attempts: 1, runs }, '']);
+  }),
 );
 
 slow.each<[string, JobHandler]>([

@@ -14,7 +14,6 @@ test.each([
     isTaking: () => true,
     hasNewJobs: () => true,
     onLent() {},
-    onPause() {},
   });
   for (let at = 0; at <= most; at++) {
     const run = { taken: { entry: { value: '' }, job: {} }, activity: {} } as unknown as Run;
@@ -22,21 +21,4 @@ test.each([
     slots.of(run).lendIdle(characters);
   }
   expect(slots.lent).toBe(most);
-});
-
-test('under globalConcurrency, a lender waits for the job that has taken its place', async () => {
-  const options = { concurrency: 5, globalConcurrency: 1 };
-  const context = Object({ clock: new ManualClock(), options, signal: { aborted: false } });
-  const owner = { promised: () => 0, hasNewJobs: () => false, onLent() {} };
-  const slots = new Slots<Run>(context, Object(owner));
-  const [lender, other] = [1, 2].map(() => Object({ taken: { job: {} }, activity: {} }));
-  slots.take(lender);
-  slots.of(lender).beginGap(false);
-  slots.borrow().settle(1);
-  slots.take(other);
-  const back = slots.of(lender).endGap();
-  expect([slots.spare, slots.holders.size]).toEqual([0, 1]);
-  slots.release(other);
-  await back;
-  expect([...slots.holders.keys()]).toEqual([lender]);
 });

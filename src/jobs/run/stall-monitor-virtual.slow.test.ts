@@ -52,3 +52,11 @@ test.each<[string, JobHandler, number]>([
     expect(warnings()).toMatch(/^.*for 2 minutes.*A connection pool may be empty.*\n$/);
   }),
 );
+
+test('a worker names the leak after a quarter of an hour if a plain handler waits for it', () =>
+  withJob(async ({ jobs, work }) => {
+    await jobs.add(1);
+    work(leaky(HOUR_MS), QUIET);
+    await wait(17 * 60_000);
+    expect(warnings()).toMatch(/for 15 minutes.*A connection pool may be empty/);
+  }));

@@ -2,7 +2,7 @@ import { repeatEvery, type Timer } from '../../io/index.ts';
 import type { WorkerContext } from './context.ts';
 
 /** All handlers stand still if nothing has ended for so long. Steps often take long. */
-const STALL_MINUTES = { outsideSteps: 2, inStep: 10 };
+const STALL_MINUTES = { outsideSteps: 2, inStep: 10, anywhere: 15 };
 
 /** One call of a handler. */
 interface Watched {
@@ -48,9 +48,11 @@ export class StallMonitor {
     const minutes = STALL_MINUTES[steps > 0 ? 'inStep' : 'outsideSteps'];
     if (handlers === 0 || this.#quietMinutes++ < minutes) return;
     const answers = await Promise.all(Array.from(this.calls, (call) => call.isInRepeatedCode()));
-    if (!answers.includes(true) || this.#isClosed) return;
+    // After that time, a run without a time limit causes a warning anyway, but one without a cause.
+    const isLong = this.#quietMinutes > STALL_MINUTES.anywhere && !this.#context.options.timeoutMs;
+    if (!(isLong || answers.includes(true)) || this.#isClosed) return;
     this.close();
-    const said = `no handler or step has ended for ${minutes} minutes`;
+    const said = `no handler or step has ended for ${this.#quietMinutes - 1} minutes`;
     const cause =
       'A connection pool may be empty, because a handler that is suspended in sleep or waitFor ' +
       'never reaches its finally block';

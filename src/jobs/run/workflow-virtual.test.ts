@@ -44,45 +44,11 @@ const WRAPPERS: [string, (inner: JobHandler) => JobHandler][] = [
 some.each(WRAPPERS.toReversed())('a workflow in %s goes on without a removed step', (_, wrap) =>
   withJob(async ({ work, end }) => {
     const startMs = Date.now();
-    work(wrap(workflow(losesRival)), { ...QUIET, removedSteps: [] });
+    work(wrap(workflow(losesRival)), { ...QUIET });
     expect([await end(), warnings()]).toEqual(['done', '']);
     expect(Date.now() - startMs).toBeLessThan(10_000);
   }),
 );
-
-slow("the worker's other handlers keep their defaults", () =>
-  withQueue(async ({ jobs, work, end }) => {
-    const paid: JobHandler = async (_, { waitFor }) => String(await waitFor('paid'));
-    work({ new: workflow(losesRival), old: losesRival, paid, flow: workflow(paid) }, QUIET);
-    for (const name of ['new', 'old', 'flow', 'paid']) await jobs.add(1, { id: name, name });
-    for (const id of ['flow', 'paid']) await jobs.send(id, 'paid', null);
-    await wait(20_000);
-    expect(await Promise.all(['new', 'flow', 'paid'].map(end))).toEqual([
-      'done',
-      'undefined',
-      'null',
-    ]);
-    expect((await jobs.inspect('old'))?.error).toContain('waits for its handler to call "audit"');
-  }),
-);
-
-test('in a workflow, null means only the timeout, unless nullAsUndefined is false', () =>
-  withJob(async ({ jobs, work, end }) => {
-    for (const name of ['a', 'b']) await jobs.send('a', name, null);
-    await jobs.send('a', 'empty');
-    const timeoutMs = 100;
-    work(
-      workflow(async (_, { waitFor }) =>
-        [
-          await waitFor('a', { timeoutMs }),
-          await waitFor('b', { timeoutMs, nullAsUndefined: false }),
-          await waitFor('empty', { timeoutMs }),
-          await waitFor('none', { timeoutMs }),
-        ].map(String),
-      ),
-    );
-    expect([await end(), warnings()]).toEqual([['undefined', 'null', 'true', 'null'], '']);
-  }));
 
 some.each([
   [{}, 'aba'],
@@ -100,24 +66,6 @@ some.each([
     work(handler, { ...QUIET, backoffMs: 4_000, ...options });
     await Promise.all(['a', 'b'].map(end));
     expect([seen, warnings()]).toEqual([order, '']);
-  }),
-);
-
-some.each([
-  [{}, 1],
-  [{ separateData: false }, 0],
-])('with the options %j, a workflow has %i rows for its large data', (options, rows) =>
-  withQueue(async ({ clerk, jobs, work, end }) => {
-    const large = 'x'.repeat(5_000);
-    await jobs.add(large, { id: 'a', attempts: 3 });
-    work(
-      workflow(({ data }, { sleep }) => sleep('night', 1_000).then(() => data)),
-      options,
-    );
-    await wait(500);
-    const { entries } = await clerk.range({ prefix: 'queue/q/checkpoint/' });
-    expect(entries.filter(({ key }) => key.endsWith('.data'))).toHaveLength(rows);
-    expect(await end()).toBe(large);
   }),
 );
 

@@ -1,7 +1,7 @@
 import type { ValueAs } from '../../client/index.ts';
 import { refuseOptions } from '../../client/internal.ts';
 import { check, FUNCTION } from '../../work/index.ts';
-import type { Job, JobRun, WorkerContext } from './context.ts';
+import type { Job, JobRun } from './context.ts';
 
 /**
  * The hidden method of a handler's second argument. A mark on the handler itself would get lost in
@@ -10,10 +10,9 @@ import type { Job, JobRun, WorkerContext } from './context.ts';
 export const WORKFLOW = Symbol.for('quorate.workflow');
 
 /**
- * Gives a handler the defaults that a workflow needs: `removedSteps: 'any'`, `nullAsUndefined`,
- * `freeSlotInBackoff` and `separateData`. An explicit `false` wins, and the worker's other handlers
- * keep their options. Use `race` in such a handler, and not `Promise.race`. Its losers begin no
- * attempt after the handler has returned. See docs/manual/WORKFLOWS.md.
+ * Says that a handler holds nothing between its steps, such as a pooled connection. Other jobs then
+ * use its slot while a step waits for its next attempt. Steps work the same in every handler. See
+ * docs/manual/WORKFLOWS.md.
  * @throws KvError INVALID_ARGUMENT if `handler` is no function.
  * @example
  * jobs.work(workflow(async (job, { waitFor }) => {
@@ -37,11 +36,4 @@ export function workflow<
     Object(given[1])[WORKFLOW]?.();
     return handler.apply(this, given);
   };
-}
-
-/** The context of a run in a workflow. A worker's list of `removedSteps` is for other handlers. */
-export function withWorkflowDefaults(context: WorkerContext): WorkerContext {
-  const { freeSlotInBackoff = true, separateData = true } = context.options;
-  const own = { removedSteps: 'any', freeSlotInBackoff, separateData } as const;
-  return { ...context, nullAsUndefined: true, options: { ...context.options, ...own } };
 }

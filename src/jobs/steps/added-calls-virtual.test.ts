@@ -1,38 +1,31 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { slow, some } from '../../io/testing/tiers.ts';
-import {
-  fanOut,
-  type JobHandler,
-  type JobRun,
-  queue,
-  type WorkOptions,
-} from '../../recipes/index.ts';
+import { fanOut, type JobHandler, type JobRun, queue } from '../../recipes/index.ts';
 import { collectWarnings, down, HOUR_MS, withJob } from '../testing/job-scene.ts';
 
 const warnings = collectWarnings();
-const DECLARED = { removedSteps: [], leaseTtlMs: HOUR_MS, onError() {} };
-const ANY = { ...DECLARED, removedSteps: 'any' } as const;
+const QUIET = { leaseTtlMs: HOUR_MS, onError() {} };
 
 some.each<[string, (run: JobRun) => Promise<unknown>]>([
-  ['long sleep', (run) => run.sleep('new', 0.6 * HOUR_MS).then(() => wait(3_000))],
+  ['sleep', (run) => run.sleep('new', 30_000).then(() => wait(3_000))],
   ['fanOut', (run) => fanOut(run, 'new', [1, 2], { queue: 'parts' })],
-  ['slow child', (run) => run.child('new', 1, { queue: 'parts', delayMs: HOUR_MS })],
-])('with removedSteps, a %s can be added to a parallel branch', (_, added) =>
+  ['slow child', (run) => run.child('new', 1, { queue: 'parts', delayMs: 30_000 })],
+])('a %s can be added to a parallel branch', (_, added) =>
   withJob(async ({ clerk, jobs, work }) => {
-    work(() => 1, DECLARED, queue(clerk, 'parts'));
+    work(() => 1, QUIET, queue(clerk, 'parts'));
     work(async ({ run: count }, run) => {
       const before = count === 1 ? Promise.resolve() : added(run);
       const ship = before.then(() => run.step('ship', () => 'shipped'));
       const winner = await Promise.race([ship, run.step('slow', () => wait(300))]);
       await run.sleep('night', 1_000);
       return winner;
-    }, DECLARED);
+    }, QUIET);
     expect(await jobs.result('a')).toBe('shipped');
   }),
 );
 
-test('a declared step may come later than it did, and keeps its outcome', () =>
+test('a step may come later than it did, and keeps its outcome', () =>
   withJob(async ({ jobs, work }) => {
     const calls: string[] = [];
     const handler: JobHandler = async ({ run: count }, { step, sleep }) => {
@@ -45,48 +38,23 @@ test('a declared step may come later than it did, and keeps its outcome', () =>
       await sleep('night', 1_000);
       return ends;
     };
-    work(handler, { ...DECLARED, removedSteps: ['quick'] });
+    work(handler, { ...QUIET });
     expect(await jobs.result('a')).toEqual([2, 1]);
     expect(calls).toEqual(['quick', 'slow']);
   }));
 
-test('with removedSteps, a job finishes whose added steps have no mark', () =>
-  withJob(async ({ clerk, jobs, work, end }) => {
-    const handler: JobHandler = async ({ run }, { step, waitFor }) => {
-      if (run > 1) await Promise.all([step('fraud', () => 1), step('stock', () => 1)]);
-      await step('charge', () => 1);
-      for (const name of ['first', 'second']) await waitFor(name);
-      return 'done';
-    };
-    const stop = work(handler);
-    await wait(500).then(() => jobs.send('a', 'first'));
-    await wait(4_000).then(stop);
-    // Released builds have stored added steps behind the others.
-    const positions: Record<string, number> = { charge: 1, fraud: 2, stock: 3, first: 4 };
-    for await (const { key, value } of clerk.scan({ prefix: 'queue/q/checkpoint/' })) {
-      const { isAdded: _, ...row } = JSON.parse(value);
-      const position = row.position && positions[key.slice(key.lastIndexOf('/') + 1)];
-      await clerk.put(key, JSON.stringify({ ...row, position }));
-    }
-    work(handler, DECLARED);
-    await jobs.send('a', 'second');
-    expect([await end(), warnings()]).toEqual(['done', '']);
-  }));
-
-test.each([{}, DECLARED])('a loser that looks like an added step causes a warning: %j', (options) =>
-  withJob(async ({ work }) => {
+test('a loser that looks like an added step does not win', () =>
+  withJob(async ({ work, end }) => {
     work(async ({ run }, { step, sleep }) => {
       const quote = (name: string, isFast: boolean) =>
         wait(isFast ? 10 : 3_000).then(() => step(name, () => name));
-      await Promise.race([quote('rail', run === 1), quote('road', run > 1)]);
-      await sleep('night', 1_000);
-    }, options);
-    await wait(6_000);
-    expect(warnings()).toMatch(/job "a": the handler has called "rail" after .* another winner/);
-  }),
-);
+      const winner = await Promise.race([quote('rail', run === 1), quote('road', run > 1)]);
+      return await sleep('night', 1_000).then(() => winner);
+    });
+    expect([await end(), warnings()]).toEqual(['rail', '']);
+  }));
 
-test('with removedSteps, no later run needs a step that has reported an error of a replay', () =>
+test('no later run needs a step that has reported an error of a replay', () =>
   withJob(async ({ work, end }) => {
     work(async ({ run }, { step, sleep }) => {
       try {
@@ -98,7 +66,7 @@ test('with removedSteps, no later run needs a step that has reported an error of
         await step('alert', () => 1);
         throw error;
       }
-    }, DECLARED);
+    }, QUIET);
     expect([await end(), warnings()]).toEqual(['done', '']);
   }));
 
@@ -136,26 +104,24 @@ test.each([
   }),
 );
 
-slow.each([{}, { removedSteps: [] }])(
-  'a step and a sleep can be added after a race, with %j',
-  (declared) =>
-    withJob(async ({ work, end }) => {
-      const handler: JobHandler = async ({ run }, { step, sleep }) => {
-        const winner = await Promise.race([
-          step('ship', () => 'shipped'),
-          step('slow', () => wait(300)),
-        ]);
-        if (run > 1) await step('new', () => 1).then(() => sleep('pause', 5_000));
-        await step('mail', () => 1);
-        await sleep('night', 1_000);
-        return winner;
-      };
-      work(handler, declared);
-      expect([await end(), warnings()]).toEqual(['shipped', '']);
-    }),
+slow('a step and a sleep can be added after a race', () =>
+  withJob(async ({ work, end }) => {
+    const handler: JobHandler = async ({ run }, { step, sleep }) => {
+      const winner = await Promise.race([
+        step('ship', () => 'shipped'),
+        step('slow', () => wait(300)),
+      ]);
+      if (run > 1) await step('new', () => 1).then(() => sleep('pause', 5_000));
+      await step('mail', () => 1);
+      await sleep('night', 1_000);
+      return winner;
+    };
+    work(handler);
+    expect([await end(), warnings()]).toEqual(['shipped', '']);
+  }),
 );
 
-test("with 'any', a rollback fails no job that has passed a step of the newer release", () =>
+test('a rollback fails no job that has passed a step of the newer release', () =>
   withJob(async ({ work, end }) => {
     const handler: JobHandler = async ({ run }, { step, sleep }) => {
       await Promise.all([step('charge', () => wait(300)), step('reserve', () => wait(100))]);
@@ -163,11 +129,11 @@ test("with 'any', a rollback fails no job that has passed a step of the newer re
       await sleep('night', 1_000);
       return 'shipped';
     };
-    work(handler, ANY);
+    work(handler, QUIET);
     expect([await end(), warnings()]).toEqual(['shipped', '']);
   }));
 
-test('with removedSteps, a branch that began with its step keeps its win behind a slow read', () =>
+test('a branch that began with its step keeps its win behind a slow read', () =>
   withJob(async ({ work, end }) => {
     let token: Promise<unknown> | undefined;
     const handler: JobHandler = async ({ run }, { step, sleep }) => {
@@ -186,40 +152,23 @@ test('with removedSteps, a branch that began with its step keeps its win behind 
       await Promise.all(both).then(() => sleep('night', 1_000));
       return winner;
     };
-    work(handler, { removedSteps: [] });
+    work(handler);
     expect(await end()).toBe('rail');
   }));
 
-test("with 'any', a removed step leaves the timeoutMs of other jobs in force", () =>
+test('a removed step leaves the timeoutMs of other jobs in force', () =>
   withJob(async ({ jobs, work, end }) => {
     const handler: JobHandler = async ({ id, run }, { step, sleep }) => {
       if (id === 'b') return await wait(run === 1 ? HOUR_MS : 1, run);
       await Promise.all([run === 1 && step('old', () => 1), step('kept', () => wait(200))]);
       return await sleep('night', 1_000);
     };
-    work({ default: handler, hook: handler }, { ...ANY, timeoutMs: 2_000 });
+    work({ default: handler, hook: handler }, { ...QUIET, timeoutMs: 2_000 });
     await wait(3_000).then(() => jobs.add(1, { id: 'b', name: 'hook' }));
     expect(await end('b')).toBe(2);
   }));
 
-test('a job of another name does not time out behind the permit of a waiting one', () =>
-  withJob(async ({ jobs, work }) => {
-    let permit: Promise<unknown> = Promise.resolve();
-    const errors: unknown[] = [];
-    const order: JobHandler = async ({ run }, { step, sleep }) => {
-      permit = wait(30).then(() => step('charge', () => wait(300)));
-      await Promise.all([run === 1 && step('old', () => wait(100)), permit]);
-      await sleep('night', 1_000);
-    };
-    const mail: JobHandler = (_, { step }) => permit.then(() => step('send', () => 'sent'));
-    const onError = (error: unknown): void => void errors.push(error);
-    work({ default: order, mail }, { timeoutMs: 2_000, leaseTtlMs: HOUR_MS, onError });
-    await wait(3_000).then(() => jobs.add(1, { id: 'b', name: 'mail' }));
-    await wait(10_000);
-    expect([(await jobs.inspect('b'))?.state, errors]).toEqual(['running', []]);
-  }));
-
-test.each(['event', 'deadline'])("with 'any', an alert in a catch holds up no %s", (kind) =>
+test.each(['event', 'deadline'])('an alert in a catch holds up no %s', (kind) =>
   withJob(async ({ jobs, work, end }) => {
     const handler: JobHandler = async ({ run }, { step, sleep, waitFor }) => {
       try {
@@ -233,7 +182,7 @@ test.each(['event', 'deadline'])("with 'any', an alert in a catch holds up no %s
         throw error;
       }
     };
-    work(handler, ANY);
+    work(handler, QUIET);
     await wait(3_000).then(() => jobs.send('a', 'approved'));
     expect([await end(), warnings()]).toEqual(['ended', '']);
   }),
@@ -263,21 +212,16 @@ test.each(['deadline', 'event', 'deadline and an added step'])(
     }),
 );
 
-test.each<[boolean, WorkOptions]>([
-  [true, {}],
-  [false, {}],
-  [false, ANY],
-])('a winner stays one after a throw, with a mail between: %s, and %j', (hasMail, options) =>
+test.each([true, false])('a winner stays one after a throw, with a mail between: %s', (hasMail) =>
   withJob(async ({ work, end }) => {
     work(async ({ run }, { step, sleep, retryAfter }) => {
       const ship = () => step('ship', () => 'shipped');
-      const readMs = options === ANY ? 500 : 3_000;
-      const shipped = run === 1 ? ship() : wait(readMs).then(ship);
+      const shipped = run === 1 ? ship() : wait(3_000).then(ship);
       const winner = await Promise.race([shipped, sleep('deadline', 500)]);
       if (hasMail) await step('mail', () => 1);
       if (run === 1) throw retryAfter(1_000);
       return winner;
-    }, options);
+    });
     expect(await end()).toBe('shipped');
   }),
 );

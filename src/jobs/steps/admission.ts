@@ -1,9 +1,9 @@
 import type { Scope } from '../../client/internal.ts';
-import { warn } from '../../work/index.ts';
 import { QUEUE_LIMITS } from '../records/limits.ts';
 import type { Next } from '../run/resumption.ts';
-import type { Call } from './checkpoint-store.ts';
+import type { Call, CheckpointStore } from './checkpoint-store.ts';
 import { IdleRun } from './idle-run.ts';
+import { isWaived, withCheck } from './replay-check.ts';
 
 /** The place of a step in its handler. */
 export interface StepLocation {
@@ -24,24 +24,24 @@ export interface StepLocation {
  * it, another holder could make the stored outcomes wrong. So only the end of `graceMs` does that.
  */
 export class Admission {
-  /** False while the handler has called only `checkpoint` and `sleep`. */
-  usesSteps = false;
   /** True after the handler has returned or thrown. */
   hasReturned = false;
-  /** True if a `workflow` has returned while a branch of `race` could still begin attempts. */
+  /** True if the handler has returned while a branch of `race` could still begin attempts. */
   hasLeftBranch = false;
   /** Calls that wait for a slot or for the rate. That time is not the handler's. */
   waiting = 0;
   readonly idle: IdleRun;
   readonly #call: Call;
+  readonly #store: CheckpointStore;
   readonly #startMs = Date.now();
   readonly #sections = new Set<Scope>();
   /** The locks in which the handler got an outcome of an earlier run, with that step. */
   readonly #replayed = new Map<Scope, string>();
   #hasAttempted = false;
 
-  constructor(call: Call) {
+  constructor(call: Call, store: CheckpointStore) {
     this.#call = call;
+    this.#store = store;
     this.idle = new IdleRun(call);
   }
 
@@ -78,11 +78,7 @@ export class Admission {
 
   /** True if a stopping worker leaves this step to the next one. */
   mustHold(place: StepLocation): boolean {
-    const { graceMs = QUEUE_LIMITS.graceMs } = this.#call.context.options;
-    const leftMs = this.graceLeftMs;
-    if (leftMs === null || this.hasReturned || this.#mustFinish(place)) return false;
-    // A handler with only checkpoints may rely on its `finally`. A long one is still handed over.
-    return this.usesSteps || leftMs <= graceMs / 2;
+    return this.graceLeftMs !== null && !this.hasReturned && !this.#mustFinish(place);
   }
 
   /**
@@ -100,27 +96,31 @@ export class Admission {
   }
 
   noteReplay({ what, scopes }: StepLocation): void {
-    for (const scope of scopes) if (scope.key !== null) this.#replayed.set(scope, what);
+    for (const scope of scopes)
+      if (scope.key !== null && !scope.isShared) this.#replayed.set(scope, what);
   }
 
+  /** @throws KvError INVALID_ARGUMENT if a lock around it was free since an earlier step. */
   noteAttempt({ what, scopes }: StepLocation): void {
-    const { context, taken } = this.#call;
     this.#hasAttempted = true;
     for (const scope of scopes) {
       if (scope.key === null || this.#sections.has(scope)) continue;
-      this.#sections.add(scope);
       const earlier = this.#replayed.get(scope);
-      if (earlier === undefined) continue;
-      const said = `${scope.what} was free between ${earlier} and ${what}`;
-      const risk = 'so others may have taken it';
-      const advice = 'if the second step relies on what the first has read, make them one step';
-      warn(context.keys.whatJob(taken.job.id), `${said}, ${risk}; ${advice}`);
+      const check = `lock after ${earlier}`;
+      if (earlier !== undefined && !isWaived(this.#store, check)) {
+        const said = `${scope.what} was free between ${earlier} and ${what}`;
+        const risk = 'so others may have changed what it protects';
+        const advice =
+          'Check that, and retry the job with force. To avoid this, make them one step';
+        throw withCheck(this.#call.context.keys.invalid(`${said}, ${risk}. ${advice}`), check);
+      }
+      this.#sections.add(scope);
     }
   }
 
   #mustFinish({ isNested, scopes, possibleLocks }: StepLocation): boolean {
     if (isNested || possibleLocks.length > 0) return true;
-    return scopes.some((scope) => !this.usesSteps || this.#sections.has(scope));
+    return scopes.some((scope) => this.#sections.has(scope));
   }
 
   /** Awaits work of the queue, which does not count for the handler's `timeoutMs`. */

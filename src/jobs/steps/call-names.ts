@@ -3,7 +3,7 @@ import type { Parts } from './runner-parts.ts';
 import type { StepScope } from './step-attempt.ts';
 
 /** The functions with which a handler makes a named call. */
-export type Kind = 'step' | 'checkpoint' | 'sleep' | 'waitFor' | 'child' | 'fanOut' | 'race';
+export type Kind = 'step' | 'sleep' | 'waitFor' | 'child' | 'fanOut' | 'race';
 
 interface NamedCall {
   readonly kind: Kind;

@@ -1,7 +1,9 @@
 import { refuseOptions } from '../../client/internal.ts';
 import { checkOptions } from '../../work/index.ts';
 import { runsOf } from '../format/index.ts';
-import { checkChildOptions, checkStepOptions } from '../run/ignored-options.ts';
+import { nameOfQueue, QUEUE } from '../records/queue-object.ts';
+import type { ChildOptions } from '../run/context.ts';
+import { checkChildOptions, checkStepOptions, refuseGone } from '../run/ignored-options.ts';
 import { RACE_RULES, WAIT_RULES } from '../run/rules.ts';
 import type { Kind } from './call-names.ts';
 import type { Call, CheckpointStore } from './checkpoint-store.ts';
@@ -20,9 +22,11 @@ const CHECKS: Record<Kind, (what: string, options: object) => void> = {
   step: checkStepOptions,
   child: checkChildOptions,
   fanOut: checkFanOutOptions,
-  waitFor: (what, options) => checkOptions(what, options, WAIT_RULES),
+  waitFor: (what, options) => {
+    refuseGone(what, options);
+    checkOptions(what, options, WAIT_RULES);
+  },
   race: (what, options) => checkOptions(what, options, RACE_RULES),
-  checkpoint: (what, options) => refuseOptions(what, [options], 'use step, which does'),
   sleep: (what, options) => refuseOptions(what, [options]),
 };
 
@@ -45,4 +49,15 @@ export function checkUnlessStored(
     if (needsRows) check();
     return work();
   };
+}
+
+/** The options of `child` or `fanOut`, with the name of a queue in place of its object. */
+export function withQueueName<Options extends ChildOptions>(
+  { context }: Call,
+  what: string,
+  options: Options,
+): Options {
+  const { queue } = Object(options);
+  if (typeof queue === 'string' || !QUEUE.accepts(queue)) return options;
+  return { ...options, queue: nameOfQueue(`${context.keys.what}: ${what}`, queue, context.clerk) };
 }

@@ -4,12 +4,17 @@ import { grouped, withoutTimeout } from '../../work/index.ts';
 import {
   afterFolder,
   encode,
+  GUARDS,
+  type GuardKind,
+  guardName,
   orderOf,
   type RowIn,
   rowOf,
   runsOf,
+  SECTIONS,
   type Section,
   type StoredCall,
+  type StoredDecision,
   type StoredRace,
 } from '../format/index.ts';
 import { ROW_BYTES } from '../records/depth.ts';
@@ -22,8 +27,9 @@ import type { RunParts } from '../run/resumption.ts';
 import type { StallMonitor } from '../run/stall-monitor.ts';
 import { CallHistory } from './call-history.ts';
 import type { DeadlockSearches } from './deadlock-search.ts';
-import { InferredRaces } from './inferred-races.ts';
-import { type GapPolicy, OutcomeOrder } from './outcome-order.ts';
+import { Decisions } from './decisions.ts';
+import { OutcomeOrder } from './outcome-order.ts';
+import type { RaceObservation } from './promise-wrapper.ts';
 import { RaceBranches } from './race-branches.ts';
 import { ReplayPosition } from './replay-position.ts';
 import { SkippedCalls } from './skipped-calls.ts';
@@ -33,6 +39,7 @@ export interface Call extends RunParts {
   readonly scheduler: HandlerScheduler;
   readonly stalls: StallMonitor;
   readonly deadlocks: DeadlockSearches;
+  readonly observation: RaceObservation;
   /** The worker's lease. */
   readonly lease: bigint;
   readonly room: () => RunRoom;
@@ -46,8 +53,6 @@ export interface Call extends RunParts {
   readonly interrupt: (reason: unknown) => void;
   /** The handler went on after it was suspended. Its next run must stay in memory so long. */
   readonly resume: (lingerMs: number) => void;
-  /** Gives `context` the defaults of `workflow`. */
-  readonly useWorkflowDefaults: () => void;
   readonly failWorker: (error: unknown) => void;
 }
 
@@ -57,8 +62,8 @@ export class CheckpointStore {
   readonly loaded: Promise<void>;
   isLoaded = false;
   readonly order: OutcomeOrder;
-  gaps: GapPolicy;
-  /** Hints for `InferredRaces`. Every worker stores them. */
+  readonly gaps: SkippedCalls;
+  readonly decisions = new Decisions(this);
   readonly history = new CallHistory(this);
   readonly replay = new ReplayPosition(this);
   readonly branches = new RaceBranches();
@@ -69,6 +74,8 @@ export class CheckpointStore {
   /** The stored values, by key. A step's own transaction adds the row that it has written. */
   readonly rows = new Map<string, string>();
   readonly #call: Call;
+  /** The start of all keys of the job's rows. */
+  readonly #stem: string;
   /** The bytes of each outcome, also of those that are not written yet. */
   readonly #sizes = new Map<string, number>();
   /** The keys of the outcomes of `child`, which have a limit of their own. */
@@ -78,11 +85,9 @@ export class CheckpointStore {
 
   constructor(call: Call) {
     this.#call = call;
-    const { removedSteps } = call.context.options;
-    this.gaps =
-      removedSteps === 'any'
-        ? new SkippedCalls(call, this)
-        : new InferredRaces(call, this, removedSteps);
+    const { context, taken } = call;
+    this.#stem = context.keys.checkpointsOf(taken.job.id, null) + orderOf(taken.entry.key);
+    this.gaps = new SkippedCalls(call, this);
     this.order = new OutcomeOrder(call.scheduler, this);
     this.loaded = this.#load();
   }
@@ -92,30 +97,30 @@ export class CheckpointStore {
     return this.rows.has(key) || this.row('retries', name)?.startedMs !== undefined;
   }
 
-  /** Goes on as with `removedSteps: 'any'`. A wrapper may make calls before its `workflow`. */
-  allowAnyRemoval(): void {
-    if (this.gaps instanceof SkippedCalls) return;
-    this.gaps.close();
-    this.gaps = new SkippedCalls(this.#call, this);
-    for (const [key, value] of this.rows)
-      if (!this.#isRace(key))
-        this.gaps.noteRow(key, rowOf(this.#call.context.keys, { key, value }));
-    for (const key of this.history.openKeys) this.gaps.noteCall([key]);
-    this.order.deliverSoon();
-  }
-
   /** The space that the job's outcomes take. */
   get storedBytes(): number {
     return this.bytes + this.#sizes.size * ROW_BYTES;
   }
 
   keyOf(section: Section, name: string): string {
-    const { context, taken } = this.#call;
-    return context.keys.checkpointsOf(taken.job.id, orderOf(taken.entry.key), section) + name;
+    return this.#stem + SECTIONS[section] + name;
+  }
+
+  guardKeyOf(kind: GuardKind, name: string): string {
+    return this.#stem + GUARDS + guardName(kind, name);
   }
 
   nameOf(key: string): string {
-    return key.slice(key.indexOf('/', this.keyOf('steps', '').length - 1) + 1);
+    return key.slice(key.indexOf('/', this.#stem.length) + 1);
+  }
+
+  /** The section and the name in a key. Rows name each other in this way. */
+  placeOf(key: string): string {
+    return key.slice(this.#stem.length);
+  }
+
+  keyAt(place: string): string {
+    return this.#stem + place;
   }
 
   /** Call it for each call of the handler, also after the end of its run. */
@@ -125,7 +130,7 @@ export class CheckpointStore {
     const keys = [this.keyOf(section, name), ...attempts] as const;
     this.history.noteCall(keys);
     this.replay.noteCall(keys);
-    this.gaps.noteCall(keys);
+    this.gaps.noteCall(keys[0]);
   }
 
   /** The stored row of the call with this name. */
@@ -148,8 +153,8 @@ export class CheckpointStore {
 
   /** Makes room for a value. @throws KvError TOO_LARGE if the job has none. */
   reserve(key: string, value: string): void {
-    // Each step has at most one such row, and its size is bounded.
-    if (key.startsWith(this.keyOf('retries', ''))) return;
+    // The number of these rows and their sizes are bounded.
+    if (key.startsWith(this.keyOf('retries', '')) || this.#isGuard(key)) return;
     const { checkpointsMax, checkpointBytesMax } = QUEUE_LIMITS;
     const size = Buffer.byteLength(value);
     this.bytes += size - (this.#sizes.get(key) ?? 0);
@@ -163,10 +168,10 @@ export class CheckpointStore {
   }
 
   /** Stores rows together, by key. */
-  async put(rows: Record<string, StoredCall | StoredRace>): Promise<void> {
+  async put(rows: Record<string, StoredCall | StoredRace | StoredDecision>): Promise<void> {
     const puts = Object.entries(rows).map(([put, row]) => ({
       put,
-      value: encode(this.#isRace(put) ? row : this.history.withContext(put, row)),
+      value: encode(this.#isCall(put) ? this.history.withContext(put, row) : row),
     }));
     for (const { put, value } of puts) this.reserve(put, value);
     await this.write(puts);
@@ -184,8 +189,13 @@ export class CheckpointStore {
     return succeeded;
   }
 
-  #isRace(key: string): boolean {
-    return key.startsWith(this.keyOf('races', ''));
+  #isGuard(key: string): boolean {
+    return key.startsWith(GUARDS, this.#stem.length);
+  }
+
+  /** False for the rows of races and guards, which have no place in the order of outcomes. */
+  #isCall(key: string): boolean {
+    return !this.#isGuard(key) && !key.startsWith(SECTIONS.races, this.#stem.length);
   }
 
   /**
@@ -193,9 +203,8 @@ export class CheckpointStore {
    * together, so only a read that finds none needs a check of the fence after it.
    */
   async #load(): Promise<void> {
-    const { context, taken, stop, scheduler, checkFence } = this.#call;
-    // The inference for `Promise.race` keeps its timing.
-    const expectsRows = context.options.removedSteps === 'any' && runsOf(taken.job) > 0;
+    const { taken, stop, scheduler, checkFence } = this.#call;
+    const expectsRows = runsOf(taken.job) > 0;
     await Promise.all([this.#readRows(), expectsRows && checkFence()]);
     await (expectsRows && this.rows.size > 0 ? scheduler.turn() : checkFence());
     stop.signal.throwIfAborted();
@@ -208,19 +217,23 @@ export class CheckpointStore {
     const steps = this.keyOf('steps', '');
     const span = {
       prefix: context.keys.checkpointsOf(taken.job.id, null),
-      from: this.keyOf('races', ''),
+      from: this.keyAt(GUARDS),
       to: afterFolder(steps),
     };
     const outcomes = [];
     for await (const entry of context.clerk.scan(span, withoutTimeout(stop.signal))) {
       const { key, value, modRevision } = entry;
-      if (this.#isRace(key)) {
+      if (!this.#isCall(key)) {
+        if (this.#isGuard(key))
+          this.decisions.noteRow(
+            this.placeOf(key).slice(GUARDS.length),
+            rowOf(context.keys, entry),
+          );
         this.reserve(key, value);
         this.rows.set(key, value);
         continue;
       }
-      const row = { ...rowOf<StoredCall>(context.keys, entry), value: undefined };
-      const stored = this.gaps.noteRow(key, row);
+      const stored = { ...rowOf<StoredCall>(context.keys, entry), value: undefined };
       if ('child' in stored) this.noteChild(key.slice(retries.length));
       this.reserve(key, value);
       this.rows.set(key, value);
@@ -231,5 +244,6 @@ export class CheckpointStore {
       if (isOutcome) outcomes.push({ key, modRevision, stored });
     }
     this.order.load(outcomes);
+    this.decisions.load();
   }
 }

@@ -1,7 +1,7 @@
 import { setTimeout as wait } from 'node:timers/promises';
-import { expect, test, vi } from 'vitest';
+import { expect, expectTypeOf, test, vi } from 'vitest';
 import { slow } from '../../io/testing/tiers.ts';
-import { type JobHandler, queue } from '../../recipes/index.ts';
+import { type FanOutResult, fanOut, type JobHandler, queue } from '../../recipes/index.ts';
 import * as parents from '../records/parents.ts';
 import { down, HOUR_MS, type Scene, withJob, withQueue } from '../testing/job-scene.ts';
 
@@ -123,3 +123,31 @@ slow('the children of a group run in the order of their calls', () =>
     expect(await end()).toEqual(parts);
   }),
 );
+
+test('child and fanOut take a queue object, whose types check the data and the result', () =>
+  withJob(async ({ clerk, jobs, work, end }) => {
+    const images = queue<{ width: number }, string>(clerk, 'images');
+    work(({ data }) => `${Object(data).width}px`, {}, queue(clerk, 'images'));
+    work(
+      async ({ id }, run) => {
+        if (id === 'b')
+          return await run.child('far', 1, { queue: queue(clerk.within('x/'), 'images') });
+        const one = await run.child('one', { width: 1 }, { queue: images });
+        const all = await fanOut(run, 'all', [{ width: 2 }], {
+          queue: images,
+          itemKey: (it) => it.width,
+        });
+        expectTypeOf(one).toEqualTypeOf<string>();
+        expectTypeOf(all).toEqualTypeOf<FanOutResult<string>[]>();
+        // @ts-expect-error The data lack `width`.
+        void (() => run.child('wrong', { height: 1 }, { queue: images }));
+        // @ts-expect-error The same for an item.
+        void (() => fanOut(run, 'wrong', [{ height: 1 }], { queue: images }));
+        return [one, all];
+      },
+      { onError() {} },
+    );
+    expect(await end()).toEqual(['1px', [{ status: 'fulfilled', value: '2px' }]]);
+    await jobs.add(1, { id: 'b' });
+    expect(await end('b')).toContain('child "far": the queue "images" is in another namespace');
+  }));

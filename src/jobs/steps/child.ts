@@ -198,7 +198,9 @@ export class Child {
     const bytes = bytesOfJob(storedJson(`${keys.sibling(queue).what}: add: data`, data));
     const value = await siblings.commit(queue, bytes, async (tx, add) => {
       const { id } = await add(data, options, { parent: parentOf(this.#call, name) });
-      const stored = encode({ ...row, child: { queue, id } });
+      const stored = encode(
+        this.#given.store.history.withContext(this.#retries, { ...row, child: { queue, id } }),
+      );
       tx.put(this.#retries, stored);
       // An event that was sent with this name must not count as the child's result.
       tx.delete(this.#given.store.keyOf('events', name));

@@ -1,5 +1,4 @@
 import { untilChange } from '../../client/internal.ts';
-import { warn } from '../../work/index.ts';
 import {
   encode,
   runsOf,
@@ -119,11 +118,4 @@ export class Events {
 export function putEvent(call: Call, store: CheckpointStore, key: string, value: string) {
   const reserve = useReserve(call.context.keys, call.taken.job.id);
   return store.write([{ put: key, value }, reserve], [{ key, version: 0 }]);
-}
-
-/** Call it if a wait returns the data null, and would also return null at its timeout. */
-export function warnOfNull({ context, taken }: Call, what: string): void {
-  const said = `${what} has got the data null, which the handler cannot tell from a timeout`;
-  const advice = 'check the job, and use workflow, or give nullAsUndefined: true to waitFor';
-  warn(context.keys.whatJob(taken.job.id), `${said}; ${advice}`);
 }

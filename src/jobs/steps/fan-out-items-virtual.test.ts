@@ -38,7 +38,7 @@ test.each([1, 9])('results follow reordered items, with pendingMax %i', (pending
     const release = (ids: string): Release => ({ items: itemsOf(ids), pendingMax });
     const { end, started } = await deploy(scene, release('abca'), release('caab'));
     expect([end, started.join('')]).toEqual(['caab', 'abca']);
-    expect(warnings()).toMatch(/^.*job "a".*another order.*not by index.*\n$/);
+    expect(warnings()).toBe('');
   }),
 );
 
@@ -71,29 +71,28 @@ test('a run with other items adds none of them, and names the way out', () =>
     expect([await scene.end(), started.join('')]).toEqual(['abc', 'abc']);
   }));
 
-test('with itemKey, another item fails the job, also after all children were added', () =>
+test.each([
+  ['abx', { itemKey: byId }],
+  ['abx', {}],
+  ['c', {}],
+])('the items %s fail the job, also after all children were added (%#)', (later, options) =>
   withJob(async (scene) => {
-    const release = (ids: string): Release => ({ items: itemsOf(ids), itemKey: byId });
-    const { end } = await deploy(scene, release('abc'), release('abx'));
+    const release = (ids: string): Release => ({ items: itemsOf(ids), ...options });
+    const { end } = await deploy(scene, release('abc'), release(later));
     expect(end).toContain('items differ');
-  }));
+  }),
+);
 
-test('without itemKey, a shorter list gets its own results first, and causes a warning', () =>
-  withJob(async (scene) => {
-    const { end } = await deploy(scene, { items: itemsOf('abc') }, { items: itemsOf('c') });
-    expect(end).toBe('cab');
-    expect(warnings()).toMatch(/job "a".*may belong to another item.*itemKey/);
-  }));
-
-test('for any two lists, each child gets one place, and a kept item gets an equal child', () => {
+test('for any two lists of the same items, each child gets the place of an equal item', () => {
   const listOf = (n: number): string[] => [...n.toString(4).replaceAll('0', '')];
   for (let n = 0; n < 32 * 32; n++) {
     const [children, items] = [listOf(n >> 5), listOf(n & 31)];
     const { isComplete, placeOf } = pair(children, items);
     const places = children.map((_, child) => placeOf(child));
-    expect(places.toSorted().join(), `${n}`).toBe([...children.keys()].join());
     expect(isComplete).toBe(children.toSorted().join() === items.toSorted().join());
-    if (isComplete) expect(places.map((place) => items[place])).toEqual(children);
+    if (!isComplete) continue;
+    expect(places.toSorted().join(), `${n}`).toBe([...children.keys()].join());
+    expect(places.map((place) => items[place])).toEqual(children);
   }
 });
 
@@ -151,15 +150,3 @@ test.each<[RegExp, (item: Item) => unknown]>([
     expect([end, started]).toEqual([expect.stringMatching(said), []]);
   }),
 );
-
-test('a worker warns only once of reordered items', () =>
-  withJob(async ({ clerk, work, end }) => {
-    work(() => 1, {}, queue(clerk, 'parts'));
-    const parent: JobHandler = async ({ run: count }, run) => {
-      await fanOut(run, 'all', count === 1 ? [1, 2] : [2, 1], { queue: 'parts' });
-      for (const name of ['night', 'survey']) await run.sleep(name, 1_000);
-    };
-    work(parent);
-    await end();
-    expect(warnings().match(/another order/g)).toHaveLength(1);
-  }));

@@ -147,11 +147,8 @@ export function pair(children: readonly string[], items: readonly string[]): Pai
     moved.get(hash)?.push(at);
   }
   const found = children.map((hash, at) => (hash === items[at] ? at : moved.get(hash)?.pop()));
-  const taken = new Set(found);
-  const free = [...children.keys()].filter((place) => !taken.has(place)).reverse();
-  const places = found.map((at) => (at !== undefined && at < children.length ? at : free.pop()));
   return {
-    isComplete: items.length === children.length && !taken.has(undefined),
-    placeOf: (child) => places[child] ?? child,
+    isComplete: items.length === children.length && !found.includes(undefined),
+    placeOf: (child) => found[child] ?? child,
   };
 }

@@ -47,8 +47,6 @@ const FAN_OUT_REFILL_SHARE = 0.05;
 const FAN_OUT_WAKING_MAX = 8;
 /** Children in one command. etcd takes 125 steps. */
 const FAN_OUT_ADDS_PER_WRITE = { plain: 40, inGroup: 25 };
-/** Each worker says so once, because each replay would repeat it. */
-const warnedOfOrder = new WeakSet<Call['context']>();
 
 interface FanOutCall extends ParentsCall {
   readonly what: string;
@@ -238,9 +236,8 @@ export class FanOut {
         batch.push(next);
       }
       await this.#untilResultsFit(log);
-      // A stored outcome may make the handler throw again. But it may wait for an added call.
-      if (store.row('retries', this.#given.name)?.isAdded !== true)
-        await store.order.untilReplayed();
+      // A stored outcome may make the handler throw again.
+      await store.order.untilReplayed();
       if (hasThrown()) return;
       await siblings.inOrder(options, async () => {
         const missing = failed === null ? batch : await this.#revive(log, batch);
@@ -357,15 +354,8 @@ export class FanOut {
 
   async #results(): Promise<FanOutResult[]> {
     const log = await this.#load();
-    const { what, options } = this.#given;
     const { isComplete, placeOf } = await this.#items.pairWith(log.state);
-    if (!isComplete && options.itemKey !== undefined) throw this.#changedItemsError();
-    // An edited item looks like another one, and the handler may not pair results at all.
-    if (!isComplete) {
-      const said = `the items of ${what} have changed, so a result may belong to another item`;
-      warn(this.#job, `${said}; check the job, and give itemKey, which rules that out`);
-    } else if (options.itemKey === undefined && this.#given.items.some((_, n) => placeOf(n) !== n))
-      this.#warnOfOrder();
+    if (!isComplete) throw this.#changedItemsError();
     const results = new Array<FanOutResult>(log.state.total);
     await log.forEachEnd(({ index, value, caught }) => {
       const reason =
@@ -376,13 +366,6 @@ export class FanOut {
     });
     this.#given.admission.idle.noteItems({ count: results.length, characters: log.state.bytes });
     return results;
-  }
-
-  #warnOfOrder(): void {
-    if (warnedOfOrder.has(this.#call.context)) return;
-    warnedOfOrder.add(this.#call.context);
-    const said = `the items of ${this.#given.what} have another order, and the results follow them`;
-    warn(this.#job, `${said}; name later steps by key, not by index, and give itemKey`);
   }
 
   #noteProgress(): void {

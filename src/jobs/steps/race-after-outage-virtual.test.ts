@@ -5,7 +5,7 @@ import { HOUR_MS, withJob } from '../testing/job-scene.ts';
 
 type Flow = (run: JobRun, late: Promise<void>) => Promise<{ readonly winner: string }>;
 
-const OPTIONS = { removedSteps: 'any', leaseTtlMs: HOUR_MS } as const;
+const OPTIONS = { leaseTtlMs: HOUR_MS } as const;
 const DEADLINE_MS = 2_000;
 
 const bothEvents = async (run: JobRun) => [await run.waitFor('x'), await run.waitFor('y')];

@@ -18,8 +18,6 @@ export interface StartedRace {
 
 type Entry = readonly [key: string, branch: unknown];
 
-const PENDING = Symbol('pending');
-
 const BRANCHES: Rule = {
   expected: 'an object with at least one branch, such as { paid: …, late: … }',
   accepts: (given) =>
@@ -45,59 +43,32 @@ export class BranchScope implements Scope {
   }
 }
 
-/** A race whose branches were promises of the handler's own functions. */
-interface OpaqueRace {
-  /** The number of such branches that have not ended. */
-  running: number;
-  /** The calls that were open when the race began. Those branches may be waiting for them. */
-  readonly earlier: readonly string[];
-}
-
-/**
- * Starts the branches of races, and knows which calls belong to one. That decides whether a late
- * call causes a warning, and how the new order is stored.
- */
+/** Starts the branches of races, and knows the call behind each promise. */
 export class RaceBranches {
-  /** True once this run has called a race that no earlier run has stored. */
-  hasNewRace = false;
   /** The number of branches that have not ended, and that can still begin an attempt. */
   atWork = 0;
   /** The promises of the calls that begin no attempts, such as sleeps. */
   readonly #passive = new WeakSet<object>();
   /** The key of each promise that `step`, `sleep` and the other calls have returned. */
   readonly #keys = new WeakMap<object, string>();
-  readonly #inRace = new Set<string>();
-  /** The open calls that are not known to belong to a race. */
-  readonly #open = new Set<string>();
   /** The calls that have ended, each with the number of those before it. */
   readonly #ended = new Map<string, number>();
-  readonly #opaque = new Set<OpaqueRace>();
   #isClosed = false;
 
   /** Call it for each call of the handler, with the promise that the handler gets. */
   noteCall(key: string, scopes: readonly Scope[], promise: Promise<unknown>, kind: string): void {
     this.#keys.set(promise, key);
     if (kind !== 'step') this.#passive.add(promise);
-    if (scopes.some((scope) => scope instanceof BranchScope)) this.#inRace.add(key);
-    else this.#open.add(key);
     for (const scope of scopes) if (scope instanceof BranchScope) scope.calls.push(key);
   }
 
   noteEnd(key: string): void {
-    this.#open.delete(key);
     if (!this.#ended.has(key)) this.#ended.set(key, this.#ended.size);
   }
 
-  /**
-   * The calls inside a promise cannot be seen. But a running branch that waits for no earlier call
-   * must be in an `await` of its own, so it may make any call.
-   */
-  mayContain(key: string): boolean {
-    if (this.#inRace.has(key)) return true;
-    return [...this.#opaque].some(
-      ({ running, earlier }) =>
-        earlier.includes(key) || running > earlier.filter((each) => this.#open.has(each)).length,
-    );
+  /** The key of the call that has returned this very promise. */
+  keyOf(branch: unknown): string | undefined {
+    return this.#keys.get(Object(branch));
   }
 
   /**
@@ -108,39 +79,23 @@ export class RaceBranches {
     check(`${what}: branches`, given, BRANCHES);
     const entries = this.#inOrderOfEnds(Object.entries(Object(given)), keepsList);
     const calls = new Map<string, string>();
-    let running = 0;
     for (const [name, branch] of entries) {
       check(`${what}: the key of a branch`, name, NAME);
       check(`${what}: branch ${JSON.stringify(name)}`, branch, BRANCH);
       const key = this.#keys.get(Object(branch));
-      if (key === undefined) running += typeof branch === 'function' ? 0 : 1;
-      else calls.set(name, key);
+      if (key !== undefined) calls.set(name, key);
     }
-    for (const key of calls.values()) this.#claim(key);
-    const race = { running, earlier: running > 0 ? [...this.#open] : [] };
-    if (running > 0) this.#opaque.add(race);
     const branches = new Map<string, Promise<Outcome>>();
     const made = new Map<string, string[]>();
     for (const [name, branch] of entries) {
       const own = calls.get(name);
       const keys = own === undefined ? [] : [own];
       made.set(name, keys);
-      branches.set(name, this.#run(branch, race, keys));
+      branches.set(name, this.#run(branch, keys));
     }
     const openCallsOf = (name: string): string[] =>
       made.get(name)?.filter((key) => !this.#ended.has(key)) ?? [];
     return { branches, calls, openCallsOf };
-  }
-
-  /** True if several branches have ended before their race, and their order is not known. */
-  async isAmbiguous(given: unknown, countsFailures: boolean): Promise<boolean> {
-    const promises = Object.values(Object(given)).filter((each) => each instanceof Promise);
-    const states = await Promise.allSettled(promises.map((each) => Promise.race([each, PENDING])));
-    const ended = promises.filter((_, at) => {
-      const state = states[at];
-      return state?.status === 'fulfilled' ? state.value !== PENDING : countsFailures;
-    });
-    return ended.length > 1 && ended.some((each) => !this.#keys.has(each));
   }
 
   close(): void {
@@ -159,12 +114,7 @@ export class RaceBranches {
     );
   }
 
-  #claim(key: string): void {
-    this.#inRace.add(key);
-    this.#open.delete(key);
-  }
-
-  async #run(branch: unknown, race: OpaqueRace, calls: string[]): Promise<Outcome> {
+  async #run(branch: unknown, calls: string[]): Promise<Outcome> {
     const isFunction = typeof branch === 'function';
     let isRunning = true;
     const scope = new BranchScope(() => isRunning && !this.#isClosed, calls);
@@ -177,8 +127,6 @@ export class RaceBranches {
     } finally {
       isRunning = false;
       if (canAttempt) this.atWork--;
-      const isOpaque = !isFunction && !this.#keys.has(Object(branch));
-      if (isOpaque && --race.running === 0) this.#opaque.delete(race);
     }
   }
 }

@@ -48,7 +48,7 @@ test('a loser is not retried beside a long step, but the last call of the handle
     expect(await lateAttempts(scene, all, (step) => void step('log', 0))).toEqual(['log']);
   }));
 
-test('without workflow, a losing step gets the outcome of a step that must be retried', () =>
+test('a job ends although a running step awaits a loser that must be retried', () =>
   withJob(async ({ work, end }) => {
     work(async (_, run) => {
       const token = run.step('login', ({ attempt }) => (attempt < 3 ? down() : 'token'));

@@ -75,7 +75,6 @@ type Act = (run: JobRun, winner: string) => Promise<unknown>;
 const ACTS: [string, Act][] = [
   ['a step', (run, winner) => run.step(winner, () => 1).then(() => run.waitFor('go'))],
   ['only an open wait', (run) => run.waitFor('go')],
-  ['a checkpoint', (run, winner) => run.checkpoint(winner, () => 1).then(() => run.waitFor('go'))],
 ];
 /** In both, `Promise.race` takes `listed`, and a new `race` would take `earlier`. */
 const BRANCHES: [string, (run: JobRun) => Promise<Record<string, Promise<unknown>>>][] = [

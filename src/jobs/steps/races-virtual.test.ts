@@ -7,17 +7,15 @@ import { collectWarnings, down, HOUR_MS, type Scene, withJob } from '../testing/
 const warnings = collectWarnings();
 const IDLE = { leaseTtlMs: HOUR_MS };
 const MINUTE_MS = 60_000;
-const WAIT_WARNING = /^.*waited two minutes .* "ship".* race, .*removedSteps: 'any'.*\n$/;
-const REMOVED = (): null => null;
 
-/** Shipping races a rival. `readMs` gives the time of the read before it; null: it was removed. */
-function order(readMs: () => number | null, rival = 'sleep'): JobHandler {
+/** Shipping races a rival. `readMs` gives the time of the read before it. */
+function order(readMs: () => number, rival = 'sleep'): JobHandler {
   return async (_, { step, sleep, waitFor }) => {
     const ms = readMs();
     const ship = () => step('ship', () => 'shipped');
     const late = rival === 'sleep' ? sleep('deadline', 1_000) : step('slow', () => wait(500));
-    const shipping = ms === null ? [] : [ms === 0 ? ship() : wait(ms).then(ship)];
-    const winner = await Promise.race([...shipping, late.then(() => 'refunded')]);
+    const shipping = ms === 0 ? ship() : wait(ms).then(ship);
+    const winner = await Promise.race([shipping, late.then(() => 'refunded')]);
     await waitFor('first');
     await waitFor('second');
     return winner;
@@ -48,7 +46,7 @@ slow.each([
   ['sleep', 10, [40_000, 100_000]],
   ['sleep', 10, [HOUR_MS, 10]],
   ['step', 10, [100_000]],
-  ['sleep', 10, new Array(9).fill(15 * MINUTE_MS)],
+  ['sleep', 10, new Array(4).fill(15 * MINUTE_MS)],
 ])(
   'a race against a %s stays decided if a read of %i ms later takes %j',
   (rival, firstMs, laterMs) =>
@@ -57,84 +55,14 @@ slow.each([
       let runs = 0;
       scene.work(
         order(() => laterMs[runs++] ?? 10, rival),
-        { ...IDLE, timeoutMs: 5_000 },
+        { ...IDLE, timeoutMs: 5_000, onError() {} },
       );
       expect(await finish(scene)).toBe('shipped');
-      expect(warnings()).not.toMatch(/skip|winner/);
+      expect(warnings()).toBe('');
     }),
 );
 
-slow.each([{}, { removedSteps: [] }])('an outage of 25 minutes flips no race with %j', (declared) =>
-  withJob(async (scene) => {
-    await decide(scene);
-    const backMs = Date.now() + 25 * MINUTE_MS;
-    const handler = order(() => Math.max(10, backMs - Date.now()));
-    const stop = scene.work(handler, { ...IDLE, ...declared });
-    await scene.jobs.send('a', 'first');
-    await wait(3 * MINUTE_MS).then(stop);
-    scene.work(handler, { ...IDLE, ...declared });
-    expect(await finish(scene)).toBe('shipped');
-    expect(warnings()).toMatch(WAIT_WARNING);
-  }),
-);
-
-slow('a job shows its wait for a removed rival, pays it once, and warns of a later call', () =>
-  withJob(async (scene) => {
-    const { jobs, work } = scene;
-    await decide(scene);
-    const stop = work(order(REMOVED), IDLE);
-    await jobs.send('a', 'first');
-    await wait(29 * MINUTE_MS);
-    expect((await jobs.inspect('a'))?.error).toMatch(/to call "ship".*removedSteps/);
-    await wait(2 * MINUTE_MS).then(stop);
-    const waiting = { waitsFor: ['second'], attempts: 0, error: null };
-    expect(await jobs.inspect('a')).toMatchObject(waiting);
-    expect(warnings()).toMatch(/has not called "ship" for 30 minutes.*removedSteps/);
-    const startMs = Date.now();
-    work(order(() => 0));
-    expect([await finish(scene), Date.now() - startMs < 900]).toEqual(['refunded', true]);
-    expect(warnings()).toContain('the handler has called "ship" after later steps');
-  }),
-);
-
-slow('the waiting time of short-lived workers adds up', () =>
-  withJob(async (scene) => {
-    await decide(scene);
-    for (const name of ['first', 'second']) await scene.jobs.send('a', name);
-    for (let lives = 0; lives < 21; lives++)
-      await (await wait(90_000, scene.work(order(REMOVED))))();
-    expect(await scene.jobs.status('a')).toMatchObject({ result: 'refunded' });
-  }),
-);
-
-slow('with removedSteps, a missing step fails its job, until the option names it', () =>
-  withJob(async (scene) => {
-    await decide(scene);
-    const stop = scene.work(order(REMOVED), { ...IDLE, removedSteps: ['other'], onError() {} });
-    await expect(finish(scene)).rejects.toThrow(/"ship".*add it to removedSteps.*permit.*retry/);
-    await stop();
-    await scene.jobs.retry('a');
-    expect((await scene.jobs.inspect('a'))?.error).toBe(null);
-    // The wait that has followed the winner now comes later.
-    scene.work(order(REMOVED), { removedSteps: ['ship', 'first'] });
-    expect(await scene.end()).toBe('refunded');
-    expect(warnings()).toMatch(WAIT_WARNING);
-  }),
-);
-
-test('a function can declare a step for each job, and the replay then takes no time', () =>
-  withJob(async ({ work, end }) => {
-    const handler: JobHandler = async ({ id, run }, { step, sleep }) => {
-      const startMs = Date.now();
-      await Promise.all([run === 1 && step(`old-${id}`, () => 1), step('kept', () => wait(200))]);
-      await sleep('night', 1_000);
-      return Date.now() - startMs;
-    };
-    work(handler, { removedSteps: (name, job) => name === `old-${job.id}` });
-    expect(await end()).toBeLessThan(500);
-  }));
-
-test('with removedSteps, a winner counts that ended before its rival began', () =>
+test('a winner counts that ended before its rival began', () =>
   withJob(async ({ work, end }) => {
     const handler: JobHandler = async ({ run }, { step, sleep }) => {
       const late = wait(100).then(() => step('late', () => 'refunded'));
@@ -143,36 +71,9 @@ test('with removedSteps, a winner counts that ended before its rival began', () 
       await late.then(() => sleep('night', 1_000));
       return winner;
     };
-    work(handler, { removedSteps: [] });
+    work(handler);
     expect(await end()).toBe('shipped');
   }));
-
-slow.each([{}, { globalConcurrency: 1, concurrency: 3 }, { globalConcurrency: 1 }])(
-  'jobs that wait for a removed step hold up no new one, and keep the limit of %j',
-  (limit) =>
-    withJob(async ({ jobs, work }) => {
-      let [active, most] = [0, 0];
-      const handler: JobHandler = async ({ data, run }, { step, sleep }) => {
-        if (data !== 'new') {
-          await Promise.all([run === 1 && step('old', () => 1), step('kept', () => wait(200))]);
-          await wait(100).then(() => sleep('night', 10_000));
-        }
-        most = Math.max(most, ++active);
-        await wait(3_000).then(() => active--);
-      };
-      const old = await Promise.all([1, 2, 3, 4, 5].map((n) => jobs.add(n)));
-      for (const _ of 'globalConcurrency' in limit ? [1, 2] : [1])
-        work(handler, { ...IDLE, ...limit });
-      const startMs = Date.now();
-      for (const atMs of [30_000, 60_000, 130_000, 135_000]) {
-        await wait(Math.max(0, startMs + atMs - Date.now()));
-        await jobs.result((await jobs.add('new')).id);
-        expect(Date.now() - startMs - atMs).toBeLessThan(atMs < 120_000 ? 5_000 : 25_000);
-      }
-      await Promise.all(old.map(({ id }) => jobs.result(id)));
-      expect([most, Date.now() - startMs < 3 * MINUTE_MS]).toEqual([1, true]);
-    }),
-);
 
 test('a loop pays once for a removed step, but that does not shorten the wait of a race', () =>
   withJob(async ({ jobs, work }) => {
@@ -190,7 +91,7 @@ test('a loop pays once for a removed step, but that does not shorten the wait of
     }, IDLE);
     const startMs = Date.now();
     expect(await jobs.result('a')).toBe('shipped');
-    expect(Date.now() - startMs).toBeLessThan(3 * MINUTE_MS);
+    expect(Date.now() - startMs).toBeLessThan(MINUTE_MS);
   }));
 
 slow.each(['sleep', 'child'])(
@@ -287,8 +188,7 @@ some.each([1, 2])(
       const handler = mailsWithLowerLimit({ pauseMs: 500, apartMs: 20 });
       work(handler, { ...IDLE, concurrency, timeoutMs: 10_000, attempts: 1 });
       expect([await jobs.result('a'), await jobs.result('b')]).toEqual([2, 2]);
-      // Each job waits once. The mail that comes late does not wait for the sleep.
-      expect(Date.now() - startMs).toBeLessThan(6 * MINUTE_MS);
+      expect(Date.now() - startMs).toBeLessThan(MINUTE_MS);
     }),
 );
 
@@ -319,21 +219,20 @@ test("a step that was removed from a Promise.all does not use up a handler's own
     expect([await end(), warnings()]).toEqual([2, '']);
   }));
 
-test.each([
-  ['no removedSteps', {}, false],
-  ['removedSteps', { removedSteps: [] }, true],
-])('with %s, a race stays decided whose next call came after its loser', (_, declared, isJoined) =>
-  withJob(async ({ work, end }) => {
-    work(async ({ run }, { step, sleep }) => {
-      const ship = () => step('ship', () => 'shipped');
-      const both = [run === 1 ? ship() : wait(3_000).then(ship), step('slow', () => wait(200))];
-      const winner = await Promise.race(both);
-      await (isJoined ? Promise.all(both) : wait(400));
-      await sleep('night', 1_000);
-      return winner;
-    }, declared);
-    expect(await end()).toBe('shipped');
-  }),
+test.each([false, true])(
+  'a race stays decided whose next call came after its loser (joined: %s)',
+  (isJoined) =>
+    withJob(async ({ work, end }) => {
+      work(async ({ run }, { step, sleep }) => {
+        const ship = () => step('ship', () => 'shipped');
+        const both = [run === 1 ? ship() : wait(3_000).then(ship), step('slow', () => wait(200))];
+        const winner = await Promise.race(both);
+        await (isJoined ? Promise.all(both) : wait(400));
+        await sleep('night', 1_000);
+        return winner;
+      });
+      expect(await end()).toBe('shipped');
+    }),
 );
 
 test('a race stays decided whose loser began during the step after it', () =>
@@ -382,7 +281,7 @@ test('a step that is retried before a finished one delays no later run, and flip
       await sleep('night', 20_000);
       return 'done';
     };
-    work(handler, { ...IDLE, removedSteps: [], onError() {} });
+    work(handler, { ...IDLE, onError() {} });
     expect(await end()).toContain('503');
     isDown = false;
     await jobs.retry('a', { from: ['mail', 'ship'] });
@@ -390,7 +289,7 @@ test('a step that is retried before a finished one delays no later run, and flip
     expect([winners, warnings()]).toEqual([['book', 'book', 'book'], '']);
   }));
 
-slow('with removedSteps, a refund is no missing step, also after several retries', () =>
+slow('a refund is no missing step, also after several retries', () =>
   withJob(async ({ jobs, work, end }) => {
     let isDown = true;
     const handler: JobHandler = async (_, { step }) => {
@@ -398,7 +297,6 @@ slow('with removedSteps, a refund is no missing step, also after several retries
       return await ship.catch(() => step('refund', () => 1).then(down));
     };
     work(handler, {
-      removedSteps: [],
       attempts: 5,
       retryIf: () => isDown,
       backoffMs: 1,
@@ -423,7 +321,7 @@ slow('a retry of an earlier step flips no race behind a slow read', () =>
       await sleep('night', 1_000);
       return isDown ? down() : winner;
     };
-    work(handler, { removedSteps: [], attempts: 1, onError() {} });
+    work(handler, { attempts: 1, onError() {} });
     expect(await end()).toContain('503');
     isDown = false;
     await jobs.retry('a', { from: 'mail' });
@@ -431,7 +329,7 @@ slow('a retry of an earlier step flips no race behind a slow read', () =>
   }),
 );
 
-test('with removedSteps, added steps delay one run by a second, and flip no later race', () =>
+test('added steps delay one run, and flip no later race', () =>
   withJob(async ({ work, end }) => {
     const handler: JobHandler = async ({ run }, { step, sleep }) => {
       const startMs = Date.now();
@@ -442,40 +340,22 @@ test('with removedSteps, added steps delay one run by a second, and flip no late
       for (const name of ['night', 'survey']) await sleep(name, 5_000);
       return [winner, Date.now() - startMs < 500];
     };
-    work(handler, { removedSteps: [] });
+    work(handler);
     expect(await end()).toEqual(['shipped', true]);
-    // An await after an added step looks like a race.
-    expect(warnings()).toMatch(/^.*"ship".*unless you have added.*\n$/);
   }));
 
-test.each([{}, { removedSteps: [] }])(
-  'a loser stays one if a stop has cut its first attempt, with %j',
-  (declared) =>
-    withJob(async ({ work, end }) => {
-      const handler: JobHandler = async ({ run }, { step, sleep }) => {
-        const ship = wait(run === 1 ? 10 : 3_000).then(() => step('ship', () => 'shipped'));
-        const winner = await Promise.race([ship, step('slow', () => wait(run === 1 ? 9_000 : 10))]);
-        await sleep('night', 1_000);
-        return winner;
-      };
-      await (await wait(500, work(handler, { ...declared, graceMs: 0 })))();
-      work(handler, declared);
-      expect(await end()).toBe('shipped');
-    }),
-);
-
-slow('a replay that has waited does not go on in a paused queue', () =>
-  withJob(async (scene) => {
-    await decide(scene);
-    for (const name of ['first', 'second']) await scene.jobs.send('a', name);
-    scene.work(order(() => 5_000));
-    await wait(2_000).then(() => scene.jobs.pause());
-    await wait(10_000);
-    expect((await scene.jobs.inspect('a'))?.state).toBe('ready');
-    await scene.jobs.resume();
-    expect(await scene.end()).toBe('shipped');
-  }),
-);
+test('a loser stays one if a stop has cut its first attempt', () =>
+  withJob(async ({ work, end }) => {
+    const handler: JobHandler = async ({ run }, { step, sleep }) => {
+      const ship = wait(run === 1 ? 10 : 3_000).then(() => step('ship', () => 'shipped'));
+      const winner = await Promise.race([ship, step('slow', () => wait(run === 1 ? 9_000 : 10))]);
+      await sleep('night', 1_000);
+      return winner;
+    };
+    await (await wait(500, work(handler, { graceMs: 0 })))();
+    work(handler);
+    expect(await end()).toBe('shipped');
+  }));
 
 test('a loser whose first attempt was cut does not pass a winner at a removed step', () =>
   withJob(async ({ work, end }) => {
@@ -491,7 +371,7 @@ test('a loser whose first attempt was cut does not pass a winner at a removed st
     expect(await end()).toBe('shipped');
   }));
 
-test('with removedSteps, a read that fails during the wait flips no race in the next attempt', () =>
+test('a read that fails during the wait flips no race in the next attempt', () =>
   withJob(async ({ work, end }) => {
     const handler: JobHandler = async ({ run }, { step, sleep }) => {
       const read = run === 2 ? wait(3_000).then(down) : Promise.resolve();
@@ -500,24 +380,8 @@ test('with removedSteps, a read that fails during the wait flips no race in the 
       await sleep('night', 1_000);
       return winner;
     };
-    work(handler, { removedSteps: [], onError() {} });
+    work(handler, { onError() {} });
     expect(await end()).toBe('shipped');
-  }));
-
-test('a long wait beside an open step ends no run, because that would lose its permit', () =>
-  withJob(async ({ jobs, work }) => {
-    let permits = 1;
-    const handler: JobHandler = async ({ run }, { step, sleep }) => {
-      permits--;
-      const read = run === 2 ? wait(130_000) : Promise.resolve();
-      const steps = [read.then(() => step('first', () => 1)), step('second', () => wait(50))];
-      await Promise.all(steps).finally(() => permits++);
-      await sleep('night', 1_000);
-      return permits;
-    };
-    work(handler, { ...IDLE, removedSteps: [] });
-    expect(await jobs.result('a')).toBe(1);
-    expect(warnings()).toMatch(/waited two minutes .* "first".* race, .*removedSteps: 'any'/);
   }));
 
 slow('the time that an outcome has waited for one call does not count for another', () =>

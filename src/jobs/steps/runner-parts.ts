@@ -2,6 +2,7 @@ import { Admission } from './admission.ts';
 import { type Call, CheckpointStore } from './checkpoint-store.ts';
 import { Siblings } from './child.ts';
 import type { Outcome } from './race-branches.ts';
+import type { RaceGuard } from './race-guard.ts';
 import { SeenFailures } from './seen-failures.ts';
 import type { StepScope } from './step-attempt.ts';
 import { Races } from './stored-races.ts';
@@ -14,6 +15,7 @@ export interface Parts {
   readonly waits: Waits;
   readonly failures: SeenFailures;
   readonly races: Races;
+  readonly guard: RaceGuard;
   readonly siblings: Siblings;
   /** The keys that this call has used, each with the step around it. */
   readonly used: Map<string, StepScope | null>;
@@ -23,18 +25,23 @@ export interface Parts {
 }
 
 /** `isBusy` tells if a step, or a call of the store, is running. */
-export function makeParts(call: Call, isBusy: () => boolean): Parts {
+export function makeParts(call: Call, guard: RaceGuard, isBusy: () => boolean): Parts {
   const store = new CheckpointStore(call);
   store.loaded.catch(call.interrupt);
-  const admission = new Admission(call);
+  store.order.onDelivery = (position) => {
+    if (position === null) guard.lookSoon();
+    else if (guard.isOutsideRaces) store.history.forgetBefore(position);
+  };
+  const admission = new Admission(call, store);
   const waits = new Waits(call, store, admission, isBusy);
-  const failures = new SeenFailures(call.context.keys.what, store);
+  const failures = new SeenFailures(store);
   return {
     store,
     admission,
     waits,
     failures,
-    races: new Races(call, store, failures, waits),
+    races: new Races(call, { store, failures, waits, guard }),
+    guard,
     siblings: new Siblings(call),
     used: new Map(),
     nested: new Map(),

@@ -5,8 +5,7 @@ import { type JobHandler, type JobRun, queue, race } from '../../recipes/index.t
 import { collectWarnings, down, HOUR_MS, withJob } from '../testing/job-scene.ts';
 
 const warnings = collectWarnings();
-const ANY = { removedSteps: 'any', leaseTtlMs: HOUR_MS, onError() {} } as const;
-const LATE = /job "a": the handler has called "\w+" after later steps.*use race/;
+const QUIET = { leaseTtlMs: HOUR_MS, onError() {} } as const;
 
 /** Each run makes the calls of its release. Capitals are sleeps. Returns the slow runs. */
 function releases(calls: readonly string[], done: string[] = []): JobHandler {
@@ -24,24 +23,24 @@ function releases(calls: readonly string[], done: string[] = []): JobHandler {
 }
 
 test.each([
-  ['a removed step', ['abcX', 'acXYZ'], [2], /^$/],
-  ['an added step', ['abX', 'nabXYZ'], [2], /^$/],
-  ['a renamed last step', ['abX', 'anXYZ'], [2], /^$/],
-  ['an added sleep', ['abX', 'aNbXYZ'], [3], /^$/],
-  ['a moved step', ['abcX', 'cabXYZ'], [2], LATE],
-  ['a rollback', ['abX', 'anbXY', 'abXYZ'], [2, 3], /^$/],
-])('%s costs one run a second, and no step runs twice', (_, calls, slowRuns, warned) =>
+  ['a removed step', ['abcX', 'acXYZ'], [2]],
+  ['an added step', ['abX', 'nabXYZ'], [2]],
+  ['a renamed last step', ['abX', 'anXYZ'], [2]],
+  ['an added sleep', ['abX', 'aNbXYZ'], [3]],
+  ['a moved step', ['abcX', 'cabXYZ'], [2]],
+  ['a rollback', ['abX', 'anbXY', 'abXYZ'], [2, 3]],
+])('%s costs one run a second, and no step runs twice', (_, calls, slowRuns) =>
   withJob(async ({ work, end }) => {
     const done: string[] = [];
-    work(releases(calls, done), { ...ANY, attempts: 1 });
+    work(releases(calls, done), { ...QUIET, attempts: 1 });
     expect([await end(), done]).toEqual([slowRuns, [...new Set(done)]]);
-    expect(warnings()).toMatch(warned);
+    expect(warnings()).toBe('');
   }),
 );
 
 test('a step that is removed from each round of a loop costs three seconds in all', () =>
   withJob(async ({ work, end }) => {
-    work(releases(['a1b2c3d4e5f6X', '123456XY']), { ...ANY, attempts: 1 });
+    work(releases(['a1b2c3d4e5f6X', '123456XY']), { ...QUIET, attempts: 1 });
     expect(await end()).toEqual([2]);
   }));
 
@@ -53,23 +52,23 @@ test("the wait for a removed step does not use up the worker's timeoutMs", () =>
       await wait(300);
       return run === 1 ? await sleep('night', 1_000) : 'done';
     };
-    work(handler, { ...ANY, timeoutMs: 550, attempts: 1 });
+    work(handler, { ...QUIET, timeoutMs: 550, attempts: 1 });
     expect(await end()).toBe('done');
   }));
 
 test('a step can become a child with a new name while its job waits', () =>
   withJob(async ({ clerk, work, end }) => {
-    work(() => 'of the child', ANY, queue(clerk, 'images'));
+    work(() => 'of the child', QUIET, queue(clerk, 'images'));
     work(async ({ run }, { step, child, sleep }) => {
       const made = run === 1 ? step('small', () => 1) : child('small-job', 1, { queue: 'images' });
       return await made.then((value) => sleep('night', 1_000).then(() => value));
-    }, ANY);
+    }, QUIET);
     expect([await end(), warnings()]).toEqual(['of the child', '']);
   }));
 
 slow('reschedule wakes a job whose wait was removed', () =>
   withJob(async ({ jobs, work, end }) => {
-    work(({ run }, { waitFor }) => (run === 1 ? waitFor('approval') : 'done'), ANY);
+    work(({ run }, { waitFor }) => (run === 1 ? waitFor('approval') : 'done'), QUIET);
     await wait(1_000).then(() => jobs.reschedule('a', 0));
     expect(await end()).toBe('done');
   }),
@@ -89,18 +88,18 @@ slow('steps in catch and finally delay no later attempt by more than a second', 
       } finally {
         await step('cleanup', () => 1);
       }
-    }, ANY);
+    }, QUIET);
     expect([await end(), Date.now() - startMs < 4_000, warnings()]).toEqual(['done', true, '']);
   }),
 );
 
 /** The read before `ship` takes `readMs` on replay. */
-function forgotten(readMs: number, before?: (run: JobRun) => unknown, rivalMs = 200): JobHandler {
+function forgotten(readMs: number, before?: (run: JobRun) => unknown): JobHandler {
   return async ({ run: count }, run) => {
     await before?.(run);
     const send = () => run.step('ship', () => 'shipped');
     const ship = count === 1 ? send() : wait(readMs).then(send);
-    const winner = await Promise.race([ship, run.sleep('deadline', rivalMs).then(() => 'late')]);
+    const winner = await Promise.race([ship, run.sleep('deadline', 200).then(() => 'late')]);
     await ship;
     await run.sleep('night', 1_000);
     return winner;
@@ -109,7 +108,7 @@ function forgotten(readMs: number, before?: (run: JobRun) => unknown, rivalMs = 
 
 test('a Promise.race keeps its winner behind a read of under a second', () =>
   withJob(async ({ work, end }) => {
-    work(forgotten(900), ANY);
+    work(forgotten(900), QUIET);
     expect([await end(), warnings()]).toEqual(['shipped', '']);
   }));
 
@@ -120,23 +119,14 @@ test.each<[string, (run: JobRun) => unknown]>([
   ['a race with an open sleep', (run) => race(run, 'r', { a: () => 1, b: never(run) })],
   ['a race with an open function', (run) => race(run, 'r', { a: () => 1, b: () => never(run) })],
   ['a race with an open promise', (run) => race(run, 'r', { a: () => 1, b: never(run).then() })],
-])('a Promise.race behind a slow read causes a warning, also after %s', (_, before) =>
+])('a Promise.race keeps its winner behind a slow read, also after %s', (_, before) =>
   withJob(async ({ work, end }) => {
-    work(forgotten(3_000, before), ANY);
-    expect(await end()).toBe('late');
-    expect(warnings()).toMatch(LATE);
+    work(forgotten(3_000, before), QUIET);
+    expect([await end(), warnings()]).toEqual(['shipped', '']);
   }),
 );
 
-slow('a Promise.race causes a warning if its deadline first ends during the slow read', () =>
-  withJob(async ({ work, end }) => {
-    work(forgotten(3_000, undefined, 1_000), ANY);
-    expect(await end()).toBe('late');
-    expect(warnings()).toMatch(LATE);
-  }),
-);
-
-test.each(['function', 'promise'])('a late loser causes no warning if it is a %s', (form) =>
+test.each(['function', 'promise'])('a late loser stays one if it is a %s', (form) =>
   withJob(async ({ work, end }) => {
     work(async ({ run: count }, run) => {
       const loser = () => wait(count === 1 ? 100 : 2_000).then(() => run.step('road', () => 1));
@@ -145,45 +135,23 @@ test.each(['function', 'promise'])('a late loser causes no warning if it is a %s
       await run.step('book', () => wait(300));
       await run.sleep('night', 1_000);
       return await wait(3_000, winner);
-    }, ANY);
+    }, QUIET);
     expect([await end(), warnings()]).toEqual(['rail', '']);
   }),
 );
 
 test.each([
-  ['an added step', ANY, (run: JobRun) => run.step('read', () => wait(50))],
-  ['a slow read', {}, () => wait(3_000)],
-])(
-  'a job keeps the winner of its Promise.race if race replaces it, behind %s',
-  (_, options, read) =>
-    withJob(async ({ work, end }) => {
-      work(async ({ run: count }, run) => {
-        const ship = () => run.step('ship', () => 'shipped');
-        const late = run.step('slow', () => wait(200, 'late'));
-        if (count > 1) return await race(run, 'r', { ship: () => read(run).then(ship), late });
-        await Promise.race([ship(), late]);
-        return await run.sleep('night', 1_000);
-      }, options);
-      expect(await end()).toEqual({ winner: 'ship', value: 'shipped' });
-    }),
-);
-
-slow("a job that waits for a removed step goes on as soon as its worker has 'any'", () =>
-  withJob(async ({ jobs, work, end }) => {
-    const handler: JobHandler = async ({ run }, { step, sleep, waitFor }) => {
-      await Promise.all([run === 1 && step('old', () => 1), step('kept', () => wait(200))]);
-      await sleep('night', 1_000);
-      return await waitFor('paid');
-    };
-    const stop = work(handler, { removedSteps: [], graceMs: 0 });
-    await wait(10_000);
-    expect((await jobs.inspect('a'))?.error).toMatch(/to call "old".*race.*'any'/);
-    await stop();
-    await (await wait(3_000, work(handler, ANY)))();
-    await jobs.reschedule('a', 0);
-    expect(await jobs.inspect('a')).toMatchObject({ state: 'ready', error: null });
-    work(handler, ANY);
-    await jobs.send('a', 'paid', 5);
-    expect(await end()).toBe(5);
+  ['an added step', (run: JobRun) => run.step('read', () => wait(50))],
+  ['a slow read', () => wait(3_000)],
+])('a job keeps the winner of its Promise.race if race replaces it, behind %s', (_, read) =>
+  withJob(async ({ work, end }) => {
+    work(async ({ run: count }, run) => {
+      const ship = () => run.step('ship', () => 'shipped');
+      const late = run.step('slow', () => wait(200, 'late'));
+      if (count > 1) return await race(run, 'r', { ship: () => read(run).then(ship), late });
+      await Promise.race([ship(), late]);
+      return await run.sleep('night', 1_000);
+    }, QUIET);
+    expect(await end()).toEqual({ winner: 'ship', value: 'shipped' });
   }),
 );

@@ -24,6 +24,9 @@ import { nextState, type RunEnd, STORE_ERRORS_MAX } from '../run/retry-policy.ts
 import type { StepLocation } from './admission.ts';
 import type { Call, CheckpointStore } from './checkpoint-store.ts';
 
+/** A step's `key` must fit into an HTTP header, which cannot hold these characters. */
+const NO_HEADER_TEXT = /[^ -~\xa0-\xff]+/g;
+
 /** One call of a step's function. */
 export class StepScope implements Scope {
   readonly what: string;
@@ -48,11 +51,10 @@ export class StepScope implements Scope {
   }
 }
 
-/** A step or a checkpoint that has no outcome yet. */
+/** A step that has no outcome yet. */
 export interface OpenStep {
   readonly call: Call;
   readonly store: CheckpointStore;
-  readonly kind: 'step' | 'checkpoint';
   readonly name: string;
   /** Names it in errors. */
   readonly what: string;
@@ -70,14 +72,13 @@ export interface OpenStep {
 }
 
 type CalledStep = Omit<OpenStep, 'startedMs' | 'replayedEndMs' | 'isOptional' | 'outer'> &
-  Pick<StepLocation, 'isNested' | 'scopes'> & { readonly key: string };
+  Pick<StepLocation, 'isNested' | 'scopes'>;
 
 /** Notes the start of a step that the handler has called. */
 export function openStep(called: CalledStep): OpenStep {
-  const { store, name, key, kind, isNested, scopes } = called;
+  const { store, name, isNested, scopes } = called;
   const startedMs = store.row('retries', name)?.atMs ?? Date.now();
-  store.history.noteStart(key);
-  const isOptional = isNested || kind === 'checkpoint' || undefined;
+  const isOptional = isNested || undefined;
   const outer = scopes.find((scope) => scope instanceof StepScope)?.step.name;
   return { ...called, outer, startedMs, replayedEndMs: store.order.nextReplayedEnd(), isOptional };
 }
@@ -107,11 +108,12 @@ export async function attemptStep(step: OpenStep): Promise<{ error: unknown } | 
     );
     isInWork = true;
     const returned = await callWork(step, tx);
+    if (returned instanceof Postponement) throw returned;
     isInWork = false;
     const json = storedJson(`${keys.what}: the value of ${what}`, returned);
     tx.isOpen = false;
     hasWrites = internalsOf(inner).hasWrites();
-    const atMs = isOptional ? Date.now() : store.history.endMsOf(key);
+    const atMs = Date.now();
     const row = { atMs, startedMs, position: store.order.reserve(key), isOptional };
     const value = withField(encode(store.history.withContext(key, row)), 'value', json);
     store.reserve(key, value);
@@ -141,7 +143,8 @@ async function callWork(step: OpenStep, tx: HandlerTx): Promise<unknown> {
   const { timeoutMs } = step.options;
   const { signal } = call.stop;
   const attempt = (store.row('retries', name)?.attempts ?? 0) + 1;
-  const given = { tx: tx.shown, key: `${orderOf(call.taken.entry.key)}:${name}`, attempt };
+  const key = `${orderOf(call.taken.entry.key)}:${name.replace(NO_HEADER_TEXT, encodeURIComponent)}`;
+  const given = { tx: tx.shown, key, attempt };
   const scope = new StepScope(step, tx);
   const work = async (run: StepRun): Promise<unknown> => {
     const end = call.activity.begin({ name, attempt, sinceMs: Date.now() });

@@ -9,17 +9,10 @@ import {
   traitsOf,
 } from '../../client/internal.ts';
 import { check, FUNCTION, NAME } from '../../work/index.ts';
-import {
-  type Keys,
-  NEVER_MS,
-  type RowIn,
-  runsOf,
-  type StoredOutcome,
-  type StoredWait,
-} from '../format/index.ts';
+import { type Keys, NEVER_MS, type RowIn, runsOf, type StoredWait } from '../format/index.ts';
 import { HandlerTx } from '../records/handler-tx.ts';
 import { QUEUE_LIMITS } from '../records/limits.ts';
-import { failedStepsOf, fieldsOf, StepError } from '../records/step-error.ts';
+import { failedStepsOf, StepError } from '../records/step-error.ts';
 import { dueAfter } from '../records/writes.ts';
 import type { ChildOptions, StepOptions, WaitOptions } from '../run/context.ts';
 import { Postponement } from '../run/failed-runs.ts';
@@ -29,13 +22,15 @@ import type { Next } from '../run/resumption.ts';
 import { DELAY } from '../run/rules.ts';
 import type { StepLocation } from './admission.ts';
 import { claimName, type Kind } from './call-names.ts';
-import { checkUnlessStored } from './call-options.ts';
+import { checkUnlessStored, withQueueName } from './call-options.ts';
 import type { Call, CheckpointStore } from './checkpoint-store.ts';
 import { Child } from './child.ts';
 import type { CutAttempt } from './cut-attempts.ts';
-import { warnOfNull } from './events.ts';
 import { checkedItems, FanOut } from './fan-out.ts';
+import type { RaceObservation } from './promise-wrapper.ts';
 import type { Outcome } from './race-branches.ts';
+import { RaceGuard } from './race-guard.ts';
+import { isOfCheck } from './replay-check.ts';
 import { makeParts, type Parts } from './runner-parts.ts';
 import { attemptStep, type OpenStep, openStep, recordAttempt, StepScope } from './step-attempt.ts';
 import { TxRules } from './tx-rules.ts';
@@ -68,8 +63,6 @@ interface Request extends Parts, Surroundings, StepLocation {
  * errors. If the run ends otherwise, its promises never settle, so no `catch` can act on that.
  */
 export class StepRunner {
-  /** True once the handler has entered a `workflow`. */
-  isWorkflow = false;
   readonly #call: Call;
   readonly #keys: Keys;
   readonly #mark = markScopes();
@@ -85,8 +78,9 @@ export class StepRunner {
   #outcomes = 0;
   /** Notes that the handler's own code has ended, or will never go on. */
   #endHandler = (): void => {};
-  /** False while the handler has called only `checkpoint` and `sleep`. */
-  #usesSteps = false;
+  /** Null unless the handler's races are observed. */
+  #observed: ReturnType<RaceObservation['begin']> | null = null;
+  #guard: RaceGuard | null = null;
   /** True if the handler has failed, and its other branches may still undo their work. */
   #isUnwinding = false;
 
@@ -99,36 +93,37 @@ export class StepRunner {
   /** True while the run waits for the queue, and not for the handler's code. */
   get isWaiting(): boolean {
     if (this.#parts === null) return false;
-    const { waits, store, admission, running } = this.#parts;
-    return waits.isIdle || store.order.isReplaying || (admission.waiting > 0 && running.size === 0);
+    const { waits, store, admission, running, guard } = this.#parts;
+    const isHeld = admission.waiting > 0 || guard.isHolding;
+    return waits.isIdle || store.order.isReplaying || (isHeld && running.size === 0);
   }
 
   /** The attempts of steps that run now. */
   get attempts(): CutAttempt[] {
     const nowMs = this.#call.context.clock.nowMs();
-    return [...(this.#parts?.running ?? [])].flatMap((scope) =>
-      scope.step.kind === 'step' ? { scope, tookMs: nowMs - scope.sinceMs } : [],
-    );
+    const running = this.#parts?.running ?? [];
+    return Array.from(running, (scope) => ({ scope, tookMs: nowMs - scope.sinceMs }));
   }
 
   /** Runs the handler, and waits until its running attempts are stored. */
   async run(handler: () => unknown): Promise<unknown> {
-    this.#endHandler = this.#call.activity.begin(null);
+    const { activity, observation, taken } = this.#call;
+    this.#endHandler = activity.begin(null);
+    if (observation.observes(taken.job))
+      this.#observed = observation.begin((kind, branches) =>
+        this.#isInStep ? branches : this.#madeGuard().watch(kind, branches),
+      );
     try {
-      const result = await handler();
+      const result = await (this.#observed === null ? handler() : this.#observed.run(handler));
+      const doubt = this.#guard?.untilCertain();
+      if (doubt) await doubt;
+      if (this.#observed !== null) observation.noteReturn(taken.job);
       this.#noteReturn(null);
       return result;
     } catch (error) {
       this.#noteReturn({ error });
       if (this.#parts === null || this.#isClosed) throw error;
-      const { store, failures, races } = this.#parts;
-      // After the failure of a step, only a `retry` runs the job again.
-      const lastStep = failedStepsOf(error).length > 0 ? null : store.history.lastStep;
-      await Promise.all([
-        races.reopen(error),
-        failures.reopenCheckpoints(error, !(error instanceof Postponement)),
-      ]);
-      await store.gaps.noteThrow(lastStep);
+      await this.#parts.races.reopen(error);
       throw error;
     } finally {
       while (this.#running > 0 || (this.#isUnwinding && this.#parts?.waits.hasShortBackoff)) {
@@ -146,6 +141,8 @@ export class StepRunner {
   /** Returns the job's rows; null if the handler has called no step and no wait. */
   close(): CheckpointStore | null {
     this.#isClosed = true;
+    this.#observed?.end();
+    this.#guard?.close();
     this.#parts?.waits.close();
     this.#parts?.store.order.close();
     this.#parts?.store.branches.close();
@@ -163,17 +160,9 @@ export class StepRunner {
     return this.#txRules.handlerTx;
   }
 
-  /** See the function `workflow`. */
-  workflow(): void {
-    this.isWorkflow = true;
-    this.#call.useWorkflowDefaults();
-    this.#parts?.store.allowAnyRemoval();
-  }
-
   /** True if an earlier run has passed the caller's code. A promise until the rows are read. */
   isRepeating(): boolean | Promise<boolean> {
-    if (this.#isClosed || scopesSince(this.#mark).some((scope) => this.#isOwnStep(scope)))
-      return false;
+    if (this.#isClosed || this.#isInStep) return false;
     const { store } = this.#madeParts();
     if (store.isLoaded) return store.replay.isRepeating;
     // A failed read ends the run.
@@ -184,24 +173,16 @@ export class StepRunner {
   /** True if the handler is in a replay's own code, or before the first call of a `workflow`. */
   isInRepeatedCode(): boolean | Promise<boolean> {
     if (this.#running > 0 || this.isWaiting) return false;
-    if (this.isWorkflow && !this.#parts?.used.size) return true;
-    return runsOf(this.#call.taken.job) > 0 && this.isRepeating();
+    const { activity, taken } = this.#call;
+    if (activity.isWorkflow && !this.#parts?.used.size) return true;
+    return runsOf(taken.job) > 0 && this.isRepeating();
   }
 
   /** See `JobRun.step`. */
   step(name: string, work: OpenStep['work'], options: StepOptions = {}): Promise<unknown> {
     return this.#serve('step', name, options, (request) => {
       this.#checkWork(request, work);
-      return () => this.#step(request, this.#open(request, { kind: 'step', work, options }));
-    });
-  }
-
-  /** See `JobRun.checkpoint`. */
-  checkpoint(name: string, work: OpenStep['work'], options: unknown): Promise<unknown> {
-    return this.#serve('checkpoint', name, options, (request) => {
-      this.#checkWork(request, work);
-      return () =>
-        this.#checkpoint(request, this.#open(request, { kind: 'checkpoint', work, options: {} }));
+      return () => this.#step(request, this.#open(request, { work, options }));
     });
   }
 
@@ -218,15 +199,16 @@ export class StepRunner {
     return this.#serve('waitFor', name, options, (request) => {
       const { timeoutMs } = options;
       const dueMs = (): number => (timeoutMs === undefined ? NEVER_MS : dueAfter(timeoutMs));
-      return () => this.#wait(request, 'waitFor', dueMs(), options);
+      return () => this.#wait(request, 'waitFor', dueMs());
     });
   }
 
   /** See `JobRun.child`. */
   child(name: string, data: unknown, options: ChildOptions = {}): Promise<unknown> {
     return this.#serve('child', name, options, (request) => {
+      const own = withQueueName(this.#call, request.what, options);
       request.store.noteChild(name);
-      return () => this.#child(request, new Child(this.#call, { ...request, data, options }));
+      return () => this.#child(request, new Child(this.#call, { ...request, data, options: own }));
     });
   }
 
@@ -236,7 +218,7 @@ export class StepRunner {
       const call = new FanOut(this.#call, {
         ...request,
         items: checkedItems(`${this.#keys.what}: ${request.what}`, given),
-        options,
+        options: withQueueName(this.#call, request.what, options),
         // The run waits for the step around a nested call.
         hasThrown: () => this.#isUnwinding && !request.isNested,
         begin: () => this.#begin(request, 'outcome'),
@@ -266,8 +248,7 @@ export class StepRunner {
         store.row('races', name) === null && store.replay.wasActedOn(key);
       const started = store.branches.start(what, given, keepsList);
       const idle = <T>(task: Promise<T>): Promise<T> => this.#awaitBranch(request, task);
-      const isAmbiguous = store.branches.isAmbiguous(given, !firstSuccess);
-      return () => request.races.run({ ...request, ...started, firstSuccess, isAmbiguous, idle });
+      return () => request.races.run({ ...request, ...started, firstSuccess, idle });
     });
   }
 
@@ -281,20 +262,17 @@ export class StepRunner {
     const enclosing = scopesSince(this.#mark);
     const scopes = enclosing.filter((scope) => scope.key !== null || this.#isOwnStep(scope));
     const locks = locksSince(holderOf(this.#call.context.clerk), this.#mark);
-    const possibleLocks = locks.filter((lock) => !scopes.includes(lock));
+    const mayHold = ({ owner }: Scope) => owner === undefined || owner === this.#observed?.owner;
+    const possibleLocks = locks.filter((lock) => !scopes.includes(lock) && mayHold(lock));
     const around = { scopes, possibleLocks, round: this.#outcomes };
     let claimed: Request | undefined;
     const settle = async (): Promise<unknown> => {
-      // A handler without steps can catch a wrong call of `checkpoint` or `sleep`.
-      let mustEndRun = kind !== 'checkpoint' && kind !== 'sleep';
-      this.#usesSteps ||= mustEndRun;
       let outcome: Outcome;
       try {
         const request = this.#claim(kind, name, around);
         claimed = request;
         const checked = checkUnlessStored(this.#call, { ...request, kind, options });
         const perform = checked(prepare(request));
-        mustEndRun = true;
         const { store, nested, key, isNested } = request;
         const task = nested.get(key) ?? store.loaded.then(perform);
         // The next attempt of the outer step brings new branches.
@@ -302,8 +280,8 @@ export class StepRunner {
         outcome = await this.#busy(task);
         store.branches.noteEnd(key);
       } catch (error) {
-        if (mustEndRun && !this.#isClosed) this.#call.interrupt(error);
-        return await this.#abandon(kind, around, error);
+        if (!this.#isClosed) this.#call.interrupt(error);
+        return await this.#abandon(around, error);
       }
       this.#outcomes++;
       if ('error' in outcome) throw outcome.error;
@@ -313,7 +291,7 @@ export class StepRunner {
     claimed?.store.branches.noteCall(claimed.key, enclosing, settled, kind);
     // A replay rejects earlier than the first run, perhaps before the handler awaits the promise.
     // That must not end the process. `onError` has the error already.
-    if (kind !== 'checkpoint') void Promise.allSettled([settled]);
+    void Promise.allSettled([settled]);
     return settled;
   }
 
@@ -321,13 +299,25 @@ export class StepRunner {
     return scope instanceof StepScope && scope.step.call === this.#call;
   }
 
+  get #isInStep(): boolean {
+    return scopesSince(this.#mark).some((scope) => this.#isOwnStep(scope));
+  }
+
+  #madeGuard(): RaceGuard {
+    const busy = (task: Promise<void>): Promise<void> => this.#busy(task);
+    this.#guard ??= new RaceGuard(this.#call, { parts: () => this.#parts, busy });
+    return this.#guard;
+  }
+
   #madeParts(): Parts {
-    this.#parts ??= makeParts(this.#call, () => this.#running > 0);
+    if (this.#parts !== null) return this.#parts;
+    this.#parts = makeParts(this.#call, this.#madeGuard(), () => this.#running > 0);
+    this.#parts.store.history.isObserved = this.#observed !== null;
     return this.#parts;
   }
 
   /** Rejects if the error is final, or if an outer step must end. Hangs otherwise. */
-  #abandon(kind: Kind, { scopes, possibleLocks }: Surroundings, error: unknown): Promise<never> {
+  #abandon({ scopes, possibleLocks }: Surroundings, error: unknown): Promise<never> {
     const { aborted, reason } = this.#call.stop.signal;
     // A loop that catches every error would otherwise block the event loop for ever.
     if (aborted && ++this.#rejections > 2 * QUEUE_LIMITS.checkpointsMax) return this.#hang();
@@ -335,12 +325,14 @@ export class StepRunner {
     const isFinal = aborted
       ? traitsOf(cause).blame === 'input' || Object(cause).code === 'JOB_CANCELLED'
       : !this.#isClosed;
-    if (isFinal || (kind === 'checkpoint' && !(cause instanceof Postponement))) throw cause;
+    if (isFinal && !isOfCheck(cause)) throw cause;
     const open = scopes.filter((scope) => scope.isOpen());
     if (open.some((scope) => scope instanceof StepScope)) throw cause;
     // Only the handler's `finally` can release a lock whose owner is not known.
-    if (aborted && possibleLocks.some((lock) => lock.isOpen())) throw cause;
-    for (const scope of open) abandonScope(scope);
+    const locks = aborted ? possibleLocks.filter((lock) => lock.isOpen()) : [];
+    const own = locks.filter(({ owner }) => owner !== undefined && owner === this.#observed?.owner);
+    if (own.length < locks.length) throw cause;
+    for (const scope of [...open, ...own]) abandonScope(scope);
     return this.#hang();
   }
 
@@ -359,7 +351,8 @@ export class StepRunner {
     if (this.#parts === null) this.#madeParts().store.noteCall(section, name);
     const parts = this.#madeParts();
     const { store, admission } = parts;
-    admission.usesSteps = this.#usesSteps;
+    if (parts.used.size === 0) this.#call.observation.noteSteps(this.#call.taken.job);
+    parts.guard.lookSoon();
     const key = store.keyOf(section, name);
     const outer = around.scopes.findLast((scope) => scope instanceof StepScope) ?? null;
     claimName(this.#keys, parts, { kind, name, what, key, outer });
@@ -374,7 +367,7 @@ export class StepRunner {
     this.#txRules.noteStep(what);
   }
 
-  #open(request: Request, given: Pick<OpenStep, 'kind' | 'work' | 'options'>): OpenStep {
+  #open(request: Request, given: Pick<OpenStep, 'work' | 'options'>): OpenStep {
     const checkUse = (tx: HandlerTx): void => this.#txRules.checkUse(tx);
     return openStep({ ...request, ...given, checkUse, call: this.#call });
   }
@@ -393,11 +386,19 @@ export class StepRunner {
         await this.#idle(request, 'backoff', dueMs);
         admission.noteBackoff(dueMs);
       }
+      // A running step may be awaiting this loser.
+      if (admission.mustDrop(request, dueMs === undefined) && this.#rejectsLoser(request))
+        return { error: this.#keys.invalid(`${request.what} ${LATE_CALL}`) };
       await this.#begin(request, 'work', dueMs === undefined);
       const failed = await this.#attempt(request, step);
       if (failed !== null) await recordAttempt(step, failed.error);
     }
     return await this.#outcomeOf(request, row);
+  }
+
+  /** A loop that catches every error must not block the event loop for ever. */
+  #rejectsLoser({ running }: Request): boolean {
+    return running.size > 0 && ++this.#rejections <= QUEUE_LIMITS.checkpointsMax;
   }
 
   /** The run may have lent its slot while the outcome waited for room. */
@@ -432,66 +433,36 @@ export class StepRunner {
       throw this.#keys.invalid(
         `${request.what}: a sleep of this job has that name: choose another name`,
       );
-    await this.#deliver(request, row);
+    await this.#deliver(request);
     if (row.caught === undefined) return { value: row.value };
     failures.noteStep(name);
     const stack = store.row('retries', name)?.stack;
     return { error: new StepError(name, { ...row.caught, ...(stack !== undefined && { stack }) }) };
   }
 
-  async #checkpoint(request: Request, step: OpenStep): Promise<Outcome> {
-    const { store, failures, name, key } = request;
-    let failed: { error: unknown } | null = null;
-    if (store.get(key) === null) {
-      await this.#begin(request, 'work');
-      failed = await this.#attempt(request, step);
-    }
-    const row: StoredOutcome = store.get<StoredOutcome>(key) ?? {
-      atMs: Date.now(),
-      caught: fieldsOf(failed?.error),
-      position: store.order.reserve(key),
-      isOptional: true,
-    };
-    await this.#deliver(request, row);
-    if (row.caught === undefined) return { value: row.value };
-    const { error } = failed ?? { error: Object.assign(new Error(), row.caught) };
-    failures.noteCheckpoint({ name, error, row: failed && row });
-    return { error };
-  }
-
-  async #wait(
-    request: Request,
-    kind: 'sleep' | 'waitFor',
-    dueMs: number,
-    { timeoutMs, nullAsUndefined = this.#call.context.nullAsUndefined }: WaitOptions = {},
-  ): Promise<Outcome> {
-    const { store, admission, waits, failures, name, key } = request;
+  async #wait(request: Request, kind: 'sleep' | 'waitFor', dueMs: number): Promise<Outcome> {
+    const { store, admission, waits, failures, guard, name, key } = request;
     let row = store.get<StoredWait>(key);
     if (row === null) {
+      const doubt = guard.untilCertain();
+      if (doubt !== null) await doubt.then(() => this.#checkOpen(request.what));
       row = { atMs: Date.now(), dueMs, isOver: false, isOptional: request.isNested || undefined };
-      store.history.noteStart(key);
-      if (!admission.hasReturned) await waits.keepOrderDuring(failures.markHandled());
-      await waits.keepOrderDuring(store.put({ [key]: row }));
-      store.hasProgress = true;
-    } else if (row.isOver !== true && store.history.followsNewOutcomes(row)) {
-      row = { ...row, calledMs: Date.now() };
-      // A later wait must not end before this one, just because its write is quicker.
+      if (!admission.hasReturned) await waits.holdDuring(failures.markHandled());
       await waits.holdDuring(store.put({ [key]: row }));
+      store.hasProgress = true;
     }
     if (row.isOver !== true) {
       await this.#idle(request, kind, row.dueMs ?? 0);
       await this.#goOn(request, 'work');
       const { value: data, isTimeout } = (kind === 'waitFor' && waits.events.get(name)) || {};
-      // A wait that has ended keeps the value that its handler saw.
-      const value = data === null && nullAsUndefined ? undefined : data;
-      if (data === null && timeoutMs !== undefined && nullAsUndefined === undefined)
-        warnOfNull(this.#call, request.what);
+      // Null means only the timeout.
+      const value = data ?? undefined;
       const position = store.order.reserve(key);
       const isOptional = request.isNested || undefined;
       row = { ...row, isOver: true, endedMs: Date.now(), position, isOptional, isTimeout, value };
-      await waits.keepOrderDuring(store.put({ [key]: row }));
+      await waits.holdDuring(store.put({ [key]: row }));
     }
-    await waits.keepOrderDuring(this.#deliver(request, row));
+    await waits.holdDuring(this.#deliver(request));
     return { value: row.isTimeout === true ? null : row.value };
   }
 
@@ -509,7 +480,9 @@ export class StepRunner {
 
   /** Resolves when an attempt may begin. */
   async #begin(request: Request, next: Next, isFirst = true): Promise<void> {
-    const { store, admission, failures, key } = request;
+    const { store, admission, failures, guard, key } = request;
+    const doubt = guard.untilCertain();
+    if (doubt !== null) await doubt;
     await this.#goOn(request, next);
     const isDropped = admission.mustDrop(request, isFirst);
     // A running step may be waiting for a lock around this call.
@@ -517,20 +490,13 @@ export class StepRunner {
     if (isDropped || admission.mustHold(request)) await this.#idle(request, 'held', NEVER_MS);
     store.reserve(key, '');
     admission.noteAttempt(request);
-    if (isFirst && (this.#usesSteps || !admission.hasReturned)) await failures.markHandled();
+    if (isFirst) await failures.markHandled();
   }
 
-  async #deliver({ store, key, name, what }: Request, row: RowIn['steps']): Promise<void> {
+  async #deliver({ store, key, what }: Request): Promise<void> {
     this.#checkOpen(what);
-    // A reopened step has not overlapped with the refund that followed its failure.
-    const reopenedMs = store.row('retries', name)?.reopenedMs ?? 0;
-    const calledMs = row.dueMs === undefined ? undefined : row.calledMs;
-    const startedMs = calledMs ?? store.history.firstStartOf(key, row);
-    await store.order.deliver(key, Math.max(startedMs, reopenedMs));
+    await store.order.deliver(key);
     this.#checkOpen(what);
-    // This write must not delay the outcome, because later ones would overtake it.
-    const clearing = store.gaps.clearMark(key);
-    if (clearing !== null) void this.#busy(clearing);
   }
 
   /** Waits inside `#busy`, and does not count as running meanwhile. */
@@ -584,18 +550,15 @@ export class StepRunner {
   #noteReturn(thrown: { readonly error: unknown } | null): void {
     this.#endHandler();
     if (this.#parts === null) return;
-    this.#parts.admission.hasReturned = true;
-    // After a throw, the other branches go on, because they may have to undo their work. So they
-    // do outside a `workflow`, where a running step may await one of them.
-    const stopsLosers = this.isWorkflow && thrown === null;
-    this.#parts.admission.hasLeftBranch = stopsLosers && this.#parts.store.branches.atWork > 0;
-    this.#parts.store.gaps.noteReturn();
-    if (this.#parts.store.gaps.isWaiting) this.#parts.store.order.deliverSoon();
-    this.#parts.failures.forgetSteps(failedStepsOf(thrown?.error));
-    this.#isUnwinding =
-      this.#usesSteps && thrown !== null && !(thrown.error instanceof Postponement);
-    // A handler without steps may have a watchdog, whose error must not wake its job.
-    if (thrown === null || this.#usesSteps) this.#parts.waits.resumeIfSuspended();
+    const { admission, store, failures, waits, guard } = this.#parts;
+    admission.hasReturned = true;
+    // After a throw, the other branches go on, because they may have to undo their work.
+    admission.hasLeftBranch = thrown === null && store.branches.atWork > 0;
+    store.gaps.noteReturn();
+    guard.noteReturn();
+    failures.forgetSteps(failedStepsOf(thrown?.error));
+    this.#isUnwinding = thrown !== null && !(thrown.error instanceof Postponement);
+    waits.resumeIfSuspended();
   }
 
   async #aroundRead<T>(read: () => Promise<T>, isOwn: boolean): Promise<T> {

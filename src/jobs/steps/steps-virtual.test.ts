@@ -109,8 +109,8 @@ some.each<[string, unknown, (run: JobRun, scene: Scene) => Promise<unknown>, Wor
     },
   ],
   [
-    "a handler's watchdog does not see a sleep",
-    undefined,
+    "a handler's watchdog ends a sleep, as in a plain function",
+    expect.stringContaining('503'),
     ({ sleep }) => Promise.race([sleep('night', 5_000), wait(1_000).then(down)]),
     { attempts: 1 },
   ],
@@ -218,10 +218,10 @@ slow('a branch refunds after another has failed, and only force reopens nested s
   }),
 );
 
-slow.each(['withLock', 'a helper'])('a stop lets checkpoints end inside the lock of %s', (how) =>
+slow.each(['withLock', 'a helper'])('a stop lets steps end inside the lock of %s', (how) =>
   withJob(async ({ clerk, jobs, work }) => {
-    const stop = work(async (_, { checkpoint }) => {
-      const both = () => checkpoint('a', () => wait(1_000)).then(() => checkpoint('b', () => 1));
+    const stop = work(async (_, { step }) => {
+      const both = () => step('a', () => wait(1_000)).then(() => step('b', () => 1));
       if (how === 'withLock') return await withLock(clerk, 'l', both);
       const lock = await wait(1).then(() => clerk.lock('l'));
       return await both().finally(() => lock.release());
@@ -240,20 +240,29 @@ slow('a lock around the worker does not forbid a sleep', () =>
   ),
 );
 
-slow('neither the end of a grace nor a lost lease reaches a catch, and a divided lock warns', () =>
-  withJob(async ({ clerk, work, end }) => {
-    const [mails, caught] = [[] as number[], vi.fn()];
-    const handler: JobHandler = (_, { step }) =>
-      withLock(clerk, 'l', async () => {
-        for (let n = 0; n < 8; n++)
-          await step(`${n}`, ({ signal }) => wait(1_000, mails.push(n), { signal })).catch(caught);
-      }).catch(caught);
-    await (await wait(500, work(handler)))();
-    await wait(500, work(handler));
-    await expire(clerk, 'queue/q/worker/');
-    expect([await end(), mails.join(''), caught.mock.calls]).toEqual([undefined, '0123455567', []]);
-    expect(warnings()).toContain('lock "l" was free between step "4" and step "5"');
-  }),
+slow(
+  'neither the end of a grace nor a lost lease reaches a catch, and a divided lock fails the job',
+  () =>
+    withJob(async ({ clerk, jobs, work, end }) => {
+      const [mails, caught] = [[] as number[], vi.fn()];
+      const handler: JobHandler = (_, { step }) =>
+        withLock(clerk, 'l', async () => {
+          for (let n = 0; n < 8; n++)
+            await step(`${n}`, ({ signal }) => wait(1_000, mails.push(n), { signal })).catch(
+              caught,
+            );
+        }).catch(caught);
+      await (await wait(500, work(handler)))();
+      await wait(500, work(handler));
+      await expire(clerk, 'queue/q/worker/');
+      expect(await end()).toContain('lock "l" was free between step "4" and step "5"');
+      await jobs.retry('a', { force: true });
+      expect([await end(), mails.join(''), caught.mock.calls]).toEqual([
+        undefined,
+        '012345567',
+        [],
+      ]);
+    }),
 );
 
 slow('an event that came in time wins against a sleep, however late a worker looks', () =>
@@ -272,11 +281,11 @@ slow('an event that came in time wins against a sleep, however late a worker loo
   }),
 );
 
-slow('a sleeping job moves from checkpoint to step, and survives a removed step', () =>
+slow('a sleeping job survives a removed step', () =>
   withJob(async ({ work, end }) => {
-    const old: JobHandler = async (_, { checkpoint, step, sleep }) => {
+    const old: JobHandler = async (_, { step, sleep }) => {
       await step('removed', () => 0);
-      await checkpoint('charge', () => 'receipt');
+      await step('charge', () => 'receipt');
       await sleep('night', 2_000);
     };
     await (await wait(1_000, work(old)))();
@@ -295,23 +304,6 @@ slow('a worker names the sleep as the cause if its handlers stand still', () =>
     });
     await wait(185_000);
     expect(warnings()).toMatch(/for 2 minutes\. .*sleep.*finally/);
-  }),
-);
-
-slow('checkpoint warns of its two traps', () =>
-  withJob(async ({ work, end }) => {
-    work(
-      async ({ run }, { checkpoint }) => {
-        await checkpoint('trap', () => run > 3 || down()).catch(async (error) => {
-          await checkpoint('after', () => 1);
-          throw run < 3 ? new Error('other') : error;
-        });
-        return 'done';
-      },
-      { backoffMs: 1 },
-    );
-    expect(await end()).toBe('done');
-    expect(warnings()).toMatch(/never succeed.*runs again/s);
   }),
 );
 

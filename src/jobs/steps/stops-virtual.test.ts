@@ -61,19 +61,6 @@ slow('a stop finishes a locked section through a pause beside a wait, and begins
   }),
 );
 
-test.each([
-  [1_000, 'done'],
-  [3_000, 'pending'],
-])('after a stop, a handler with two checkpoints of %i ms is %s', (ms, state) =>
-  withJob(async ({ jobs, work }) => {
-    const stop = work(async (_, { checkpoint }) => {
-      for (const name of ['a', 'b']) await checkpoint(name, () => wait(ms));
-    });
-    await wait(300).then(stop);
-    expect(await jobs.status('a')).toMatchObject({ state });
-  }),
-);
-
 slow.each([
   [0, 2, 'ship ship refund'],
   [0, 1, 'ship refund'],
@@ -212,44 +199,42 @@ test('a retry that names one parcel leaves the other one in doubt for later retr
     await expect(jobs.retry('a')).rejects.toThrow('step "slow" failed or was left unfinished');
   }));
 
-slow('with nullAsUndefined, null always means the timeout', () =>
+slow('null always means the timeout', () =>
   withJob(async ({ jobs, work, end }) => {
     for (const name of ['timed', 'plain']) await jobs.send('a', name, null);
     work(async (_, { waitFor, sleep }) => {
-      const timed = await waitFor('timed', { timeoutMs: HOUR_MS, nullAsUndefined: true });
+      const timed = await waitFor('timed', { timeoutMs: HOUR_MS });
       const others = [await waitFor('plain'), await waitFor('late', { timeoutMs: 1 })];
       await sleep('replay', 1_000);
       return [timed, ...others].map(String);
     });
-    expect(await end()).toEqual(['undefined', 'null', 'null']);
+    expect(await end()).toEqual(['undefined', 'undefined', 'null']);
   }),
 );
 
-slow.each([
-  ['after', {}, 2_000],
-  ['beside', {}, 122_000],
-  ['beside', { removedSteps: (name: string) => name.startsWith('log') }, 500],
-])('a step that was removed %s another delays a loop once, with %j', (how, declared, delayMs) =>
-  withJob(async ({ jobs, work }) => {
-    const handler =
-      (logs: boolean): JobHandler =>
-      async (_, { step, waitFor }) => {
-        const startMs = Date.now();
-        for (let n = 0; n < 10; n++) {
-          const log = logs ? step(`log ${n}`, () => wait(300)) : null;
-          if (how === 'after') await log;
-          await Promise.all([log, step(`ask ${n}`, () => wait(400))]);
-        }
-        await waitFor('end');
-        return Date.now() - startMs;
-      };
-    await (await wait(10_000, work(handler(true))))();
-    await jobs.send('a', 'end');
-    const deployedMs = Date.now();
-    work(handler(false), declared);
-    expect(await jobs.result('a')).toBeLessThan(delayMs);
-    expect(Date.now() - deployedMs).toBeLessThan(delayMs + 1_000);
-  }),
+slow.each(['after', 'beside'])(
+  'a step that was removed %s another delays a loop by three seconds',
+  (how) =>
+    withJob(async ({ jobs, work }) => {
+      const handler =
+        (logs: boolean): JobHandler =>
+        async (_, { step, waitFor }) => {
+          const startMs = Date.now();
+          for (let n = 0; n < 10; n++) {
+            const log = logs ? step(`log ${n}`, () => wait(300)) : null;
+            if (how === 'after') await log;
+            await Promise.all([log, step(`ask ${n}`, () => wait(400))]);
+          }
+          await waitFor('end');
+          return Date.now() - startMs;
+        };
+      await (await wait(10_000, work(handler(true))))();
+      await jobs.send('a', 'end');
+      const deployedMs = Date.now();
+      work(handler(false));
+      expect(await jobs.result('a')).toBeLessThan(3_500);
+      expect(Date.now() - deployedMs).toBeLessThan(4_500);
+    }),
 );
 
 slow('inspect and reschedule take the newest sleep, unless another is named', () =>

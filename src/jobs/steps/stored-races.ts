@@ -1,10 +1,12 @@
-import { SECTIONS, STORED_NAMES_MAX, type StoredRace } from '../format/index.ts';
+import { firstOf } from '../../lib/index.ts';
+import { STORED_NAMES_MAX, type StoredRace } from '../format/index.ts';
 import { failedStepsOf, fieldsOf, withCauses } from '../records/step-error.ts';
 import type { Call, CheckpointStore } from './checkpoint-store.ts';
 import { byArrival } from './events.ts';
 import type { Outcome, StartedRace } from './race-branches.ts';
+import type { RaceGuard } from './race-guard.ts';
+import { isWaived, withCheck } from './replay-check.ts';
 import type { SeenFailures } from './seen-failures.ts';
-import { warnOfReplay } from './skipped-calls.ts';
 import type { Waits } from './waits.ts';
 
 /*
@@ -27,7 +29,6 @@ export interface RaceCall extends StartedRace {
   readonly what: string;
   readonly isNested: boolean;
   readonly firstSuccess: boolean;
-  readonly isAmbiguous: Promise<boolean>;
   /** Awaits the application's code. The run may be suspended meanwhile. */
   readonly idle: <T>(task: Promise<T>) => Promise<T>;
 }
@@ -35,16 +36,24 @@ export interface RaceCall extends StartedRace {
 /** If all branches have failed, `errors` has the error of each. */
 type End = readonly [winner: string, outcome: Outcome, errors?: readonly unknown[]];
 
+type First = (ends: Promise<End>[]) => Promise<End>;
+
 /** The first success, or else the last failure. */
-function firstSuccessOf(ends: readonly Promise<End>[]): Promise<End> {
+function firstSuccessOf(ends: readonly Promise<End>[], first: First): Promise<End> {
   const errors: unknown[] = [];
-  return new Promise((resolve) => {
-    for (const end of ends)
-      void end.then(([branch, outcome]) => {
-        if ('value' in outcome) resolve([branch, outcome]);
-        else if (errors.push(outcome.error) === ends.length) resolve([branch, outcome, errors]);
-      });
-  });
+  const never = new Promise<never>(() => {});
+  const passed = ([branch, outcome]: End): End | Promise<never> => {
+    if ('value' in outcome) return [branch, outcome];
+    return errors.push(outcome.error) === ends.length ? [branch, outcome, errors] : never;
+  };
+  return first(ends.map((end) => end.then(passed)));
+}
+
+interface RaceParts {
+  readonly store: CheckpointStore;
+  readonly failures: SeenFailures;
+  readonly waits: Waits;
+  readonly guard: RaceGuard;
 }
 
 /** The races in one call of a handler. */
@@ -53,12 +62,14 @@ export class Races {
   readonly #store: CheckpointStore;
   readonly #failures: SeenFailures;
   readonly #waits: Waits;
+  readonly #guard: RaceGuard;
   /** The races that have ended with an error that is no step's, by key. */
   readonly #errors = new Map<string, { error: unknown; atMs: number; isStored: boolean }>();
   /** The last write of each race. An outer step's earlier attempt may still run the same race. */
   readonly #writes = new Map<string, Promise<void>>();
 
-  constructor(call: Call, store: CheckpointStore, failures: SeenFailures, waits: Waits) {
+  constructor(call: Call, { store, failures, waits, guard }: RaceParts) {
+    this.#guard = guard;
     this.#waits = waits;
     this.#call = call;
     this.#store = store;
@@ -69,20 +80,25 @@ export class Races {
   async run(race: RaceCall): Promise<Outcome> {
     const { name, key, branches, idle } = race;
     const ends = Array.from(branches, ([each, end]) => end.then((it): End => [each, it]));
-    const first = race.firstSuccess ? firstSuccessOf(ends) : Promise.race(ends);
     const row = this.#store.row('races', name);
+    const { decisions, history } = this.#store;
+    // This race may replace a `Promise.race` that the job has passed.
+    const isSwitch = row === null && decisions.hasDoubts && history.awaitsStoredCall;
+    const firstEnd: First = (all) =>
+      firstOf(isSwitch ? (this.#guard.watch('race', all, true) as Iterable<Promise<End>>) : all);
+    const first = race.firstSuccess ? firstSuccessOf(ends, firstEnd) : firstEnd(ends);
     const atMs = row?.atMs ?? Date.now();
-    if (row === null) this.#store.branches.hasNewRace = true;
     let winner = this.#winnerOf(race);
     if (winner === null) {
-      if (row?.winner !== undefined && !branches.has(row.winner)) this.#warnOfLoss(race, row);
-      else if (row === null || row.winner !== undefined)
+      if (row?.winner !== undefined && !branches.has(row.winner)) this.#refuseLoss(race, row);
+      if ((row === null && !isSwitch) || row?.winner !== undefined)
         await this.#put(key, { atMs, calls: this.#awaitedCalls(race) });
       const end = await idle(first);
+      const doubt = this.#guard.untilCertain();
+      if (doubt !== null) await doubt;
       const search = this.#earlierEvent(race, end[0]);
       const earlier = search && (await this.#keepOrderDuring(search));
       winner = await this.#decide(race, atMs, earlier === null ? end : [earlier, { value: null }]);
-      if (await race.isAmbiguous) this.#warnOfOrder(race, winner);
     }
     const stored = this.#store.row('races', name);
     const isPlain = stored?.winner !== winner || stored.failedSteps?.length === 0;
@@ -184,8 +200,7 @@ export class Races {
   }
 
   #storedCalls(keys: readonly string[]): string[] {
-    const stem = this.#store.keyOf('steps', '').length - SECTIONS.steps.length;
-    return keys.map((key) => key.slice(stem));
+    return keys.map((key) => this.#store.placeOf(key));
   }
 
   /** No outcome passes this write. So a race ends right after its winner, as it does on replay. */
@@ -197,21 +212,14 @@ export class Races {
 
   #keepOrderDuring<T>(task: Promise<T>): Promise<T> {
     this.#store.order.holdDuring(Promise.allSettled([task]));
-    return this.#waits.keepOrderDuring(task);
+    return this.#waits.holdDuring(task);
   }
 
-  #warnOfOrder({ what }: RaceCall, winner: string): void {
-    const said = `several branches of ${what} had ended before it was called, in an unknown order`;
-    const advice = 'call race when you start its branches, and await its promise later';
-    warnOfReplay(
-      this.#call,
-      `${said}, so ${JSON.stringify(winner)} has won because it is listed first; ${advice}`,
-    );
-  }
-
-  #warnOfLoss({ what }: RaceCall, { winner }: StoredRace): void {
+  #refuseLoss({ what }: RaceCall, { winner }: StoredRace): void {
+    const check = `${what} without ${JSON.stringify(winner)}`;
+    if (isWaived(this.#store, check)) return;
     const said = `${what} was won by ${JSON.stringify(winner)}, but that branch is gone`;
-    const advice = 'check the job, and keep a branch and its key while jobs exist that it has won';
-    warnOfReplay(this.#call, `${said}, so the race is decided again; ${advice}`);
+    const advice = 'Bring it back, and retry the job. A retry with force decides the race again';
+    throw withCheck(this.#call.context.keys.invalid(`${said}. ${advice}`), check);
   }
 }

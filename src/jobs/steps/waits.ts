@@ -106,7 +106,10 @@ export class Waits {
     });
   }
 
-  /** Ends no wait during this task. */
+  /**
+   * Ends no wait during this task. After an outage, the call to which it leads may have an event
+   * that came before an overdue deadline.
+   */
   async holdDuring<T>(task: Promise<T>): Promise<T> {
     this.#holds++;
     try {
@@ -115,15 +118,6 @@ export class Waits {
       this.#holds--;
       this.#lookAfter(0);
     }
-  }
-
-  /**
-   * After an outage, the handler's next wait may have an event that came before an overdue
-   * deadline. So no wait ends during a task that leads to that call. The inference for
-   * `Promise.race` may need other waits to end meanwhile, and keeps its own order.
-   */
-  keepOrderDuring<T>(task: Promise<T>): Promise<T> {
-    return this.#call.context.options.removedSteps === 'any' ? this.holdDuring(task) : task;
   }
 
   /** `hasEnded`: the handler gets an outcome now. */
@@ -172,7 +166,7 @@ export class Waits {
     const { options } = this.#call.context;
     const { limit } = this.#call.taken.job;
     // A job in memory counts for a limit of all workers, whether it has a slot or not.
-    const isLimited = (options.globalConcurrency ?? limit) && options.freeSlotInBackoff;
+    const isLimited = (options.globalConcurrency ?? limit) && this.#freesSlot;
     const pauseMsMax = isLimited ? LENT_PAUSE_MS_MIN : BACKOFF_IN_MEMORY_MS_MAX;
     if (kind === 'backoff' && dueMs - nowMs <= pauseMsMax) return dueMs;
     // A worker whose clock is ahead would wake the job again at once.
@@ -187,9 +181,7 @@ export class Waits {
     this.#timer = setApplicationTimer(this.#call.context.clock, pauseMs, () => this.#look());
   }
 
-  /** The inference for `Promise.race` keeps its timing. */
   get #expectsEvent(): boolean {
-    if (this.#call.context.options.removedSteps !== 'any') return false;
     if (this.#mustRead) return true;
     for (const { kind, name } of this.#pending)
       if (kind === 'waitFor' && this.events.get(name) !== null) return true;
@@ -209,9 +201,8 @@ export class Waits {
 
   #look(): void {
     // The end of a read or a replay causes another look.
-    if (this.#isReading || this.#holds > 0) return;
-    const mayEnd = this.#store.gaps.waitsThatMayEnd();
-    const waits = [...this.#pending].filter(({ kind, name }) => mayEnd(kind === 'waitFor', name));
+    if (this.#isReading || this.#holds > 0 || this.#store.order.isReplaying) return;
+    const waits = [...this.#pending];
     const awaited = waits.filter(isForEvent).map(({ name }) => name);
     const next = this.#nextOf(waits);
     if (next === undefined) return;
@@ -233,13 +224,20 @@ export class Waits {
     if (this.#isBusy() || this.#admission.isEnding) return;
     const isLocked = waits.some(({ scopes }) => scopes.some((scope) => scope.isOpen()));
     if (isLocked || mayHoldLock(waits) || this.#worksInSection()) return;
-    if (this.#call.context.options.freeSlotInBackoff === undefined)
-      this.#call.slot.notePause(Date.now() - this.#activeMs);
     if (Date.now() >= this.#awaitsUntilMs) this.#lendSlot();
   }
 
+  get #freesSlot(): boolean {
+    return this.#call.context.options.freeSlotInBackoff ?? this.#call.activity.isWorkflow;
+  }
+
   #lendSlot(): void {
-    if (this.#call.context.options.freeSlotInBackoff === true) this.#call.slot.lend();
+    const { slot, stalls, interrupt } = this.#call;
+    if (!this.#freesSlot) return;
+    slot.lend(() => {
+      stalls.noteSuspension();
+      interrupt(new Postponement(Date.now()));
+    });
   }
 
   /** Several waits can be over after a time without workers. The earliest one ends first. */
@@ -342,11 +340,8 @@ export class Waits {
     const ends = waits.flatMap((wait) => wait.ends ?? []);
     const awaited = [...events, ...ends.flatMap(({ names }) => names)];
     const fields = shownFields(waits, next, awaited);
-    // A sleep ends by itself, so it gets a mark only if the handler has shown parallel branches.
-    const hasBranches = this.#awaitsUntilMs > 0 || this.#call.taken.job.lingerMs !== undefined;
     // A short suspension ends before others would learn of this worker's loss.
-    const needsMark =
-      (awaited.length > 0 || hasBranches) && next.dueMs - Date.now() > RECIPE_LIMITS.leaseTtlMs;
+    const needsMark = next.dueMs - Date.now() > RECIPE_LIMITS.leaseTtlMs;
     this.#suspendedSinceMs = this.#activeMs;
     this.#call.stalls.noteSuspension();
     const conditions = this.#conditionsOf(ends);

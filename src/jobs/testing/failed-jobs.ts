@@ -19,13 +19,13 @@ export async function failJobs(
   });
 }
 
-/** Adds a job to an empty queue. It passes the checkpoint `charge`, and fails in `printLabel`. */
+/** Adds a job to an empty queue. It passes the step `charge`, and fails in `printLabel`. */
 export async function failAfterCheckpoint(jobs: Queue, id: string, text: string): Promise<void> {
   await jobs.add({ note: text, cents: 500 }, { id, group: 'ann' });
   const stop = new AbortController();
   await jobs.work(
-    async function printLabel(_job, { checkpoint }) {
-      await checkpoint('charge', () => ({ receipt: text }));
+    async function printLabel(_job, { step }) {
+      await step('charge', () => ({ receipt: text }));
       throw new TypeError(text);
     },
     { attempts: 1, leaseTtlMs: 60_000, signal: stop.signal, onError: () => stop.abort() },

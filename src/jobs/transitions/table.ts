@@ -30,7 +30,7 @@ const SUSPENSION = ['sleep', 'retryingStep', 'waitsFor', 'suspendedBy'] as const
 const FAILURE = ['order', 'failedMs', 'failedSteps', 'cleanUp'] as const;
 const DEFERRAL = ['deferrals', 'after'] as const;
 const ERROR = ['error', 'stack', 'errorFields', 'errorMs'] as const;
-const FAILED_RUN = ['hasSeparateData', 'isProgressOld', ...ERROR] as const;
+const FAILED_RUN = ['hasSeparateData', ...ERROR] as const;
 const COUNTERS = ['attempts', 'deaths', 'excuses'] as const;
 const KEPT = ['keepMs', 'keepHistory', 'given'] as const;
 const OPTIONS = ['name', 'policy', 'trace', 'priority', 'limit', ...KEPT] as const;
@@ -44,7 +44,7 @@ const SAME_FIELDS = { sets: [], clears: [] } as const;
 /** These changes precede each move of a job whose handler was called. */
 export const END_OF_RUN = {
   sets: ['dueMs', 'runs', 'rechecks', 'error', 'progress', ...COUNTERS],
-  clears: [...SUSPENSION, ...DEFERRAL, 'isProgressOld'],
+  clears: [...SUSPENSION, ...DEFERRAL],
 } as const;
 
 export const TRANSITIONS = {

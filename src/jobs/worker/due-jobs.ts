@@ -1,5 +1,6 @@
 import type { Entry, WatchEvent } from '../../client/index.ts';
 import { onAbort, sleepOrThrow, sleepUntil } from '../../io/index.ts';
+import { firstOf } from '../../lib/index.ts';
 import { afterFolder } from '../format/index.ts';
 import { MOVED_JOBS_MAX } from '../records/batches.ts';
 import { keysLeftBy, revisionOf, untilChange } from '../records/changes.ts';
@@ -95,7 +96,7 @@ async function untilDue(
   const waits = [untilChange(clerk, { span, after, signal }, hasEarlier)];
   if (dueMs !== null) waits.push(sleepUntil(clock, dueMs, signal));
   try {
-    await Promise.race(waits);
+    await firstOf(waits);
     return earlier;
   } finally {
     forget();

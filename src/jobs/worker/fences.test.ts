@@ -15,6 +15,7 @@ import { wakeJobs } from '../run/wake-jobs.ts';
 import { type Call, CheckpointStore } from '../steps/checkpoint-store.ts';
 import { DeadlockSearches } from '../steps/deadlock-search.ts';
 import { Events } from '../steps/events.ts';
+import { RaceObservation } from '../steps/promise-wrapper.ts';
 import { unknownNamesDueMs } from '../transitions/wait-reason.ts';
 import { CompletionBatcher } from './completions.ts';
 import { moveDueJobs } from './deferrals.ts';
@@ -46,6 +47,7 @@ function servicesOf(context: WorkerContext): RunServices {
     completions,
     stalls,
     deadlocks: new DeadlockSearches(context, () => {}),
+    observation: new RaceObservation(context),
     suspensions: new RecentSuspensions(context),
     stopping: new StoppingRuns(context),
     lease: 0n,

@@ -400,14 +400,14 @@ slow.each(SEEDS)('shortcuts change no outcome beside a job that kills workers (s
       ...[{}, {}, {}, { group: 'g' }, { delayMs: prng.below(300) }, { priority: 1 }][prng.below(6)],
     }));
     const poison = `${20 + prng.below(40)}`;
-    const handler: JobHandler = async ({ id, group }, { tx, signal, checkpoint }) => {
+    const handler: JobHandler = async ({ id, group }, { tx, signal, step }) => {
       if (id === poison) {
         const { entries } = await clerk.range({ prefix: 'queue/q/taken/' });
         const own = entries.find(({ value }) => JSON.parse(value).id === id);
         await expire(clerk, `queue/q/worker/${own?.key.split('/')[3]}`);
         await untilAborted(signal);
       }
-      if (id.endsWith('7')) await checkpoint('step', (step) => step.tx.increment(`count/${id}`));
+      if (id.endsWith('7')) await step('step', (own) => own.tx.increment(`count/${id}`));
       else tx.increment(`count/${id}`);
       if (group !== null) tx.append('log', `${id} `);
       await wait(random() < 0.05 ? 700 : prng.below(3));

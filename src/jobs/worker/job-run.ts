@@ -25,7 +25,7 @@ type WithSources = { readonly [SOURCES]: () => Sources };
 type HiddenTools = {
   [FAN_OUT]: StepRunner['fanOut'];
   [RACE]: StepRunner['race'];
-  [WORKFLOW]: StepRunner['workflow'];
+  [WORKFLOW]: () => void;
 };
 
 /*
@@ -53,23 +53,22 @@ export function toolsOf(sources: Sources): JobRun {
   const { call, steps, progress } = sources;
   // Without an earlier report, progress cannot go back.
   const hasReport = progress.last !== undefined;
-  // After a failure, a handler that is no `workflow` may repeat real work between its steps.
-  const mayGoBack = (): boolean => hasReport && (steps.isWorkflow || !call.taken.job.isProgressOld);
   const tools: Omit<JobRun, 'tx' | 'signal'> & WithSources & HiddenTools = {
     [RACE]: (name, branches, options) => steps.race(name, branches, options),
-    [WORKFLOW]: () => steps.workflow(),
+    [WORKFLOW]() {
+      call.activity.isWorkflow = true;
+    },
     [FAN_OUT]: (name, items, options) => steps.fanOut(name, items, options),
     [SOURCES]: () => sources,
     fencingToken: call.taken.entry.modRevision,
     progress(value, ...more: unknown[]) {
       refuseOptions('progress', more);
-      return progress.report(value, mayGoBack() && steps.isRepeating());
+      return progress.report(value, hasReport && steps.isRepeating());
     },
     step: (name, work, options) => steps.step(name, work, options) as Promise<never>,
     waitFor: (name, options) => steps.waitFor(name, options) as Promise<never>,
-    child: (name, data, options) => steps.child(name, data, options) as Promise<never>,
-    checkpoint: (name, work, options?: unknown) =>
-      steps.checkpoint(name, work, options) as Promise<never>,
+    child: (name: string, data: unknown, options?: object) =>
+      steps.child(name, data, options) as Promise<never>,
     sleep: (name, ms, options?: unknown) => steps.sleep(name, ms, options) as Promise<void>,
     retryAfter(ms) {
       check(`${call.context.keys.what}: retryAfter`, ms, DELAY);

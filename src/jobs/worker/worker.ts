@@ -35,8 +35,8 @@ import { Slots } from '../run/slots.ts';
 import { StallMonitor } from '../run/stall-monitor.ts';
 import { type OwnSettings, WorkerSettings } from '../run/worker-settings.ts';
 import { DeadlockSearches } from '../steps/deadlock-search.ts';
+import { RaceObservation } from '../steps/promise-wrapper.ts';
 import { giveBack, giveBackAll } from '../transitions/moves.ts';
-import { BackoffMonitor } from './backoff-monitor.ts';
 import { CompletionBatcher } from './completions.ts';
 import { Deferrals } from './deferrals.ts';
 import { promoteDueJobs } from './due-jobs.ts';
@@ -168,6 +168,7 @@ class Worker {
       completions: new CompletionBatcher(context),
       stalls: new StallMonitor(context),
       deadlocks: new DeadlockSearches(context, (task) => this.#spawn(task)),
+      observation: new RaceObservation(context),
       suspensions: new RecentSuspensions(context),
       stopping: new StoppingRuns(context),
       lease: lease.id,
@@ -182,7 +183,6 @@ class Worker {
     this.#lanes = new LaneBalancer(context);
     this.#urgent = new UrgentJobs(context);
     this.#deferrals = new Deferrals(context);
-    const backoffs = new BackoffMonitor(context);
     this.#slots = new Slots(context, {
       promised: () =>
         !this.#takesAhead && this.#isTaking ? this.#requested + this.#buffer.jobs.length : 0,
@@ -195,8 +195,6 @@ class Worker {
         this.#limit.lookAgain();
         this.#wake();
       },
-      onPause: ({ job }, pauseMs) =>
-        this.#spawn(backoffs.notePause(job, pauseMs, this.#slots.free === 0)),
     });
     this.#limit = new GlobalLimit(context, this.#slots);
     this.#fetcher = new JobFetcher(context, this.#limit, {
@@ -274,6 +272,7 @@ class Worker {
       timer?.cancel();
       this.#services.scheduler.close();
       this.#services.stalls.close();
+      this.#services.observation.close();
       for (const forget of forgets) forget();
     }
     if (this.#failure === null) return await this.#giveBack();

@@ -2,7 +2,7 @@ import { EventEmitter } from 'node:events';
 import { KvError } from '../../api/index.ts';
 import type { Origin } from '../../client/internal.ts';
 import { abortable, type Clock } from '../../io/index.ts';
-import { deferred } from '../../lib/index.ts';
+import { deferred, firstOf } from '../../lib/index.ts';
 import { messageOf } from '../../work/index.ts';
 import type { Cursor } from './cursor.ts';
 import { type ItemText, itemTextOf, ListHash } from './item-text.ts';
@@ -101,7 +101,7 @@ export class ListSource<T> implements Source<T> {
   /** If `late` comes first, the next call awaits the same read, and gets its error. */
   async #readUnless(late: Promise<null> | null): Promise<void> {
     this.#reading ??= Promise.resolve(this.#iterator.next());
-    const first = late === null ? this.#reading : Promise.race([late, this.#reading]);
+    const first = late === null ? this.#reading : firstOf([late, this.#reading]);
     const result = await abortable(first, this.#options.signal);
     if (result === null) return;
     this.#reading = null;

@@ -52,7 +52,7 @@ test("a job's timeline names the winner of a race, and the job does not wait for
     await race(run, 'payment', { paid: run.waitFor('paid') });
   };
   await orders.add(1, { id: 'a' });
-  const working = orders.work(handler, { removedSteps: 'any', signal: stopping.signal });
+  const working = orders.work(handler, { signal: stopping.signal });
   await expect.poll(async () => (await job('orders', 'a')).state).toBe('delayed');
   stopping.abort();
   await working;

@@ -73,7 +73,6 @@ export function drawBacklog(seed: number): Backlog {
     levels: [level('a', roots, bytes * KIB), ...below],
     options: {
       concurrency: pick(1, 4, 20),
-      separateData: random.chance(0.3),
       ...pick<WorkOptions>(
         {},
         {},

@@ -1,7 +1,6 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { KvError } from '../../../src/api/index.ts';
 import { WaitLimit } from '../../../src/client/coordination/wait-limit.ts';
-import type { Clock } from '../../../src/io/index.ts';
 import { fixedSeeds } from '../../../src/io/testing/variables.ts';
 import * as retryPlans from '../../../src/jobs/actions/retry-plan.ts';
 import * as woken from '../../../src/jobs/admin/woken.ts';
@@ -14,9 +13,9 @@ import { makeReady } from '../../../src/jobs/run/context.ts';
 import { FairTakes } from '../../../src/jobs/run/fair-takes.ts';
 import { Slots } from '../../../src/jobs/run/slots.ts';
 import { Admission } from '../../../src/jobs/steps/admission.ts';
-import { CallHistory } from '../../../src/jobs/steps/call-history.ts';
 import * as cutAttempts from '../../../src/jobs/steps/cut-attempts.ts';
-import * as inferred from '../../../src/jobs/steps/inferred-races.ts';
+import { Decisions } from '../../../src/jobs/steps/decisions.ts';
+import { SkippedCalls } from '../../../src/jobs/steps/skipped-calls.ts';
 import { StepRunner } from '../../../src/jobs/steps/step-runner.ts';
 import * as moves from '../../../src/jobs/transitions/moves.ts';
 import * as deferrals from '../../../src/jobs/worker/deferrals.ts';
@@ -38,9 +37,8 @@ const SEEDS_PER_THEME = 20;
 beforeEach(() => void vi.spyOn(process, 'emitWarning').mockImplementation(() => {}));
 afterEach(() => void vi.clearAllMocks().restoreAllMocks());
 
-const { mustHold } = Admission.prototype;
 const { waitFor } = StepRunner.prototype;
-const [{ RetryPlan }, { InferredRaces }] = [retryPlans, inferred];
+const { RetryPlan } = retryPlans;
 
 /** It doubts only a failure that the handler has thrown. */
 class TrustingPlan extends RetryPlan {
@@ -48,20 +46,6 @@ class TrustingPlan extends RetryPlan {
     super(...given);
     const inDoubt = this.inDoubt.filter((name) => given[0].failedSteps?.includes(name));
     Object.assign(this, { inDoubt });
-  }
-}
-
-/** It waits a second for each outcome that the handler does not ask for. */
-class PatientReplay extends InferredRaces {
-  constructor(...[call, store, removed]: ConstructorParameters<typeof InferredRaces>) {
-    const { clock } = call.context;
-    const setTimer: Clock['setTimer'] = (ms, run) => clock.setTimer(Math.max(ms, 1_000), run);
-    const nowMs = () => clock.nowMs();
-    super(
-      { ...call, context: { ...call.context, clock: { ...clock, nowMs, setTimer } } },
-      store,
-      removed,
-    );
   }
 }
 
@@ -89,10 +73,6 @@ const BUGS: [name: string, theme: ThemeName, check: string, plant: () => void][]
       vi.spyOn(Slots.prototype, 'of').mockReturnValue({
         lend: () => {},
         lendIdle: () => false,
-        beginGap() {},
-        mayBeBlocked: () => false,
-        endGap: () => null,
-        notePause() {},
         reclaim: () => null,
       }),
   ],
@@ -112,7 +92,15 @@ const BUGS: [name: string, theme: ThemeName, check: string, plant: () => void][]
     'a removed step that delays each round of a loop',
     'loops',
     'pauses/slowReplay',
-    () => vi.spyOn(inferred, 'InferredRaces').mockImplementation(constructorOf(PatientReplay)),
+    () => {
+      const { waitAt } = SkippedCalls.prototype;
+      vi.spyOn(SkippedCalls.prototype, 'waitAt').mockImplementation(function (
+        this: SkippedCalls,
+        gap,
+      ) {
+        setTimeout(() => waitAt.call(this, gap), 1_000);
+      });
+    },
   ],
   ['a suspension that a deployment forgets', 'approvals', 'waking/stranded', forgetSuspensions],
   ['a suspension that a crash forgets', 'crash', 'waking/stranded', forgetSuspensions],
@@ -179,18 +167,6 @@ const BUGS: [name: string, theme: ThemeName, check: string, plant: () => void][]
     () => vi.spyOn(Admission.prototype, 'noteAttempt').mockImplementation(() => {}),
   ],
   [
-    'a stop at the next checkpoint',
-    'checkpoints',
-    'exclusion/skippedFinally',
-    () =>
-      vi.spyOn(Admission.prototype, 'mustHold').mockImplementation(function (
-        this: Admission,
-        place,
-      ) {
-        return mustHold.call(Object.assign(this, { usesSteps: true }), place);
-      }),
-  ],
-  [
     'a group that goes on after a cancel',
     'groups',
     'exclusion/groupOverlap',
@@ -248,7 +224,7 @@ const BUGS: [name: string, theme: ThemeName, check: string, plant: () => void][]
     'a slow read that counts as a removed step',
     'races',
     'replay/flippedRace',
-    () => vi.spyOn(CallHistory.prototype, 'isUndone').mockReturnValue(true),
+    () => vi.spyOn(Decisions.prototype, 'judge').mockReturnValue('decides'),
   ],
   [
     'a move that changes a field outside the table',

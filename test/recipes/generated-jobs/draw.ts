@@ -24,7 +24,6 @@ const MIXED: readonly Part['type'][] = [
   'approval',
   'question',
   'section',
-  'checkpoints',
   'child',
 ];
 
@@ -61,7 +60,6 @@ const THEMES = {
     options: { graceMs: 5_000 },
     workers: 2,
   },
-  checkpoints: { parts: ['checkpoints'], actions: ['deploy', 'deploy'] },
   groups: { parts: ['plain', 'step'], actions: ['cancel', 'cancel', 'cancel'], grouped: 0.9 },
   timeouts: { parts: ['order', 'step'], options: { timeoutMs: 3_000 }, grouped: 0.4 },
   refunds: { parts: ['order'], actions: ['retry', 'retryAll'], options: { attempts: 2 } },
@@ -157,7 +155,6 @@ class Drawing {
       ...counts,
       ...((rate ?? counts.globalConcurrency) !== undefined && { prefetch: 0 }),
       freeSlotInBackoff: true,
-      separateData: this.#seed % 2 === 1,
       graceMs: this.#ms(graceMs),
       backoffMs: this.#ms(backoffMs),
       backoffMsMax: this.#ms(12_000),
@@ -172,8 +169,7 @@ class Drawing {
     const parts = [this.#part(this.#pick(...(isUsual ? usual : MIXED)))];
     while (isPure !== true && parts.length < 3 && this.#random.chance(0.35)) {
       const next = this.#part(this.#pick(...MIXED));
-      // A handler of release 0.3.0 has nothing but checkpoints.
-      if (parts.some(isLast) || next.type === 'checkpoints') break;
+      if (parts.some(isLast)) break;
       parts.push(next);
     }
     return parts;
@@ -217,8 +213,6 @@ class Drawing {
         return { type, readMs: this.#ms(100, 1_000), service: this.#service(true, 0.2) };
       case 'section':
         return { type, services: several(2, 3).map((each) => this.#briefly(each)) };
-      case 'checkpoints':
-        return { type, services: several(2, 4).map((each) => ({ ...each, trouble: 'none' })) };
       case 'child':
         return { type, handler: HANDLERS, isCaught: this.#random.chance(0.3) };
       case 'outage':
@@ -331,5 +325,5 @@ class Drawing {
 /** Each run would repeat its calls, so no other part follows it. */
 function isLast(part: Part): boolean {
   if (part.type === 'poll') return part.pausesWith === 'retryAfter';
-  return part.type === 'plain' || part.type === 'checkpoints';
+  return part.type === 'plain';
 }

@@ -93,8 +93,6 @@ export class HandlerRun {
         return this.#question(part, prefix);
       case 'section':
         return this.#section(part.services, prefix);
-      case 'checkpoints':
-        return this.#checkpoints(part.services, prefix);
       case 'child':
         return this.#child(part, `${prefix}child`);
       case 'outage':
@@ -208,18 +206,6 @@ export class HandlerRun {
     );
   }
 
-  async #checkpoints(services: readonly Service[], prefix: string): Promise<void> {
-    const connection = this.#begin({ kind: 'read', name: 'connection' });
-    try {
-      for (const [at, service] of services.entries()) {
-        const name = `${prefix}checkpoint-${at}`;
-        await this.#tools.checkpoint(name, () => this.#effect(name, service));
-      }
-    } finally {
-      this.#end(connection, 'returned', 'released');
-    }
-  }
-
   async #child({ handler, isCaught }: PartOf<'child'>, name: string): Promise<void> {
     const { data } = this.#job;
     const own: JobData = { name: `${data.name}/${name}`, handler, failures: data.failures };
@@ -290,7 +276,7 @@ export class HandlerRun {
   }
 
   #waitFor(name: string, timeoutMs: number | null): Promise<unknown> {
-    const options = timeoutMs === null ? {} : { timeoutMs, nullAsUndefined: true };
+    const options = timeoutMs === null ? {} : { timeoutMs };
     return this.#logged({ kind: 'wait', name }, () => this.#tools.waitFor(name, options));
   }
 

@@ -10,7 +10,7 @@ const seeds = seedsOr(sized({ quick: THEME_NAMES.length, wide: 100, full: 250, e
 
 beforeEach(() => {
   const warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
-  // The data of these jobs are small, and `separateData` should apply to all of them.
+  // The data of these jobs are small, and all of them should get a row of their own.
   const limit = vi.spyOn(QUEUE_LIMITS, 'separateBytesMin', 'get').mockReturnValue(1);
   return () => {
     warned.mockRestore();

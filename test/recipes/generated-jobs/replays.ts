@@ -5,7 +5,7 @@ import { withVirtualCluster } from '../../../src/sim/app/index.ts';
 
 /*
  * Generated handlers decide their races, and sleep. Then a deployment removes some steps, and the
- * reads outside steps become slow, for up to two hours. Each run must see the first winners.
+ * reads outside steps become slow, for up to two hours. No run may act on another winner.
  */
 
 const MINUTE_MS = 60_000;
@@ -50,9 +50,6 @@ export interface ReplayedJob {
 interface Play {
   readonly seed: number;
   readonly handlers: number;
-  readonly isDeclared: boolean;
-  /** The function `queue` of another release. */
-  readonly open?: typeof queue;
 }
 
 function drawPart(random: Prng): Part {
@@ -115,9 +112,10 @@ class Program {
       lateStep: () => wait(200).then(() => run.step(name, () => wait(rivalMs))),
     };
     const winner = await Promise.race([fulfil(), rivals[rival]().then(() => 'refunded')]);
-    if ((this.#winners.get(race) ?? winner) !== winner) this.#job.flipped.push(race);
-    else this.#winners.set(race, winner);
-    await run.step(`${winner}-${at}`, () => 1);
+    await run.step(`${winner}-${at}`, () => {
+      if ((this.#winners.get(race) ?? winner) !== winner) this.#job.flipped.push(race);
+      this.#winners.set(race, winner);
+    });
   }
 
   #laterReadMs(race: Race, deployedMs: number): number {
@@ -146,12 +144,7 @@ class Program {
 }
 
 /** Plays one seed in virtual time. Each job has a handler of its own. */
-export function playReplays({
-  seed,
-  handlers,
-  isDeclared,
-  open = queue,
-}: Play): Promise<ReplayedJob[]> {
+export function playReplays({ seed, handlers }: Play): Promise<ReplayedJob[]> {
   const random = new Prng(seed);
   const all = Array.from({ length: handlers }, (_, at): ReplayedJob => {
     const parts = Array.from({ length: 1 + random.below(3) }, () => drawPart(random));
@@ -162,12 +155,11 @@ export function playReplays({
   const limit = random.chance(0.3) ? { globalConcurrency: slots } : {};
   const restartMs = random.chance(0.5) ? random.below(20 * MINUTE_MS) : null;
   return withVirtualCluster(async ({ clerk }) => {
-    const jobs = open(clerk, 'orders', { keepMs: DAY_MS });
+    const jobs = queue(clerk, 'orders', { keepMs: DAY_MS });
     // Hundreds of calls of `result` would take most of the time.
     const onEnd = new Map<string, (error: string | null) => void>();
     const start = (deployedMs: number | null): (() => Promise<void>) => {
       const stopping = new AbortController();
-      const removedSteps = (name: string) => deployedMs !== null && name.startsWith('old');
       const handler: JobHandler = ({ id }, run) => programs.get(id)?.run(run, deployedMs);
       const working = jobs.work(handler, {
         ...{
@@ -177,7 +169,6 @@ export function playReplays({
           onError() {},
         },
         ...(deployedMs !== null && limit),
-        ...(isDeclared && { removedSteps }),
         onCompleted: (_, { id }) => onEnd.get(id)?.(null),
         onFailed: (error, { id }) => onEnd.get(id)?.(String(error)),
       });
@@ -203,12 +194,4 @@ export function playReplays({
     await ended.then(stop);
     return all;
   });
-}
-
-/** Without `removedSteps`, the reference promises that a shorter trouble flips no race. */
-export function documentedWaitMs({ rival, trouble }: Race): number {
-  // The two calls did not overlap.
-  if (rival === 'lateStep') return 0;
-  if (rival === 'step' || rival === 'cutStep') return 2 * MINUTE_MS;
-  return (trouble === 'always' ? 8 : 30) * MINUTE_MS;
 }

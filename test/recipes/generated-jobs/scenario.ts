@@ -52,7 +52,7 @@ export type Part =
     }
   /** One branch waits for the answer. The other reads outside steps, and then asks in a step. */
   | { readonly type: 'question'; readonly readMs: number; readonly service: Service }
-  | { readonly type: 'section' | 'checkpoints'; readonly services: readonly Service[] }
+  | { readonly type: 'section'; readonly services: readonly Service[] }
   | { readonly type: 'child'; readonly handler: number; readonly isCaught: boolean }
   /** A step that takes a free lock with `waitMs`, after the store has begun to stand still. */
   | { readonly type: 'outage'; readonly waitMs: number; readonly outageMs: number };
@@ -95,7 +95,6 @@ export interface WorkerOptions {
   /** The oracles judge the promises that hold with this option. */
   readonly freeSlotInBackoff: true;
   readonly prefetch: number;
-  readonly separateData: boolean;
   readonly rate?: { readonly jobs: number; readonly perMs: number };
   readonly timeoutMs?: number;
   readonly graceMs: number;

@@ -83,7 +83,6 @@ async function expectOrders(clerk: Clerk): Promise<void> {
   await orders.resume();
   const worker = orders.work(orderOf(ran), {
     ...OPTIONS,
-    removedSteps: (name, { id }) => name === 'old' && id === 'removed',
     signal: stop.signal,
   });
   const results = Promise.all(Object.keys(RESULTS).map((id) => orders.result(id)));

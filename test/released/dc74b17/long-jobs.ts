@@ -33,12 +33,13 @@ async function expectHolds(clerk: Clerk): Promise<void> {
   expect(await clerk.get('gone/2', { revision: at.deletion })).toBe('2'.repeat(40_000));
 }
 
-/** The handler that the release ran. `ran` gets the idempotency key of each checkpoint that runs. */
+/** The release's handler, with `step` for `checkpoint`. `ran` gets the key of each step that runs. */
 function orderHandler(ran: Map<string, string>): JobHandler {
-  return async ({ id }, { tx, checkpoint, sleep }) => {
-    const receipt = await checkpoint('charge/%', (step) => {
-      ran.set(`${id} charge`, step.key);
-      step.tx.increment(`charged/${id}`);
+  return async ({ id }, { tx, step, sleep }) => {
+    const checkpoint: typeof step = (name, work) => step(name, work, { attempts: 1 });
+    const receipt = await checkpoint('charge/%', (own) => {
+      ran.set(`${id} charge`, own.key);
+      own.tx.increment(`charged/${id}`);
       return { of: id };
     });
     const coupon = await checkpoint('coupon', ({ key }) => {

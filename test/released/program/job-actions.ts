@@ -1,6 +1,5 @@
 import { deepEqual, equal, ok, rejects } from 'node:assert/strict';
 import {
-  type CheckpointRun,
   type JobDetails,
   type JobPage,
   type JobState,
@@ -8,6 +7,7 @@ import {
   type ListOptions,
   type QueueSummary,
   queue,
+  type StepRun,
 } from '../../../src/recipes/index.ts';
 import { withVirtualCluster } from '../../../src/sim/app/index.ts';
 
@@ -31,8 +31,8 @@ export function useJobActions(): Promise<void> {
 
     const stop = new AbortController();
     const worker = jobs.work(
-      async ({ data, run }, { checkpoint, sleep, retryAfter }) => {
-        const double = await checkpoint('double', ({ tx, key }: CheckpointRun) => {
+      async ({ data, run }, { step, sleep, retryAfter }) => {
+        const double = await step('double', ({ tx, key }: StepRun) => {
           tx.put('key', key);
           return 2 * data;
         });

@@ -19,7 +19,7 @@ export function useRaces(): Promise<void> {
         });
         return first.winner === 'paid' ? first.value : null;
       },
-      { removedSteps: 'any', signal: stopping.signal },
+      { signal: stopping.signal },
     );
     const { id } = await jobs.add('book');
     await jobs.send(id, 'paid', 500);

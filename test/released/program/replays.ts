@@ -21,7 +21,7 @@ export function useReplays(): Promise<void> {
         },
         scan: ({ data }) => data.page,
       },
-      { removedSteps: (name, job) => name === 'old' && job.run > 1, signal: stopping.signal },
+      { signal: stopping.signal },
     );
     const { id } = await jobs.add({ page: 0, run: 0 });
     deepEqual([await jobs.result(id), [...keys].map((key) => typeof key)], [[1, 2], ['string']]);

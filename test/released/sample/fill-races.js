@@ -38,7 +38,7 @@ async function migrate(name, failsAt) {
 
 await migrate('half', 4);
 await migrate('whole', 6);
-void trips.work(trip, { removedSteps: 'any', onError() {}, leaseTtlMs: 30_000 });
+void trips.work(trip, { onError() {}, leaseTtlMs: 30_000 });
 await trips.add({}, { id: 'a' });
 for (;;) {
   const { state, waits } = await trips.inspect('a');

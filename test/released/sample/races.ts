@@ -19,7 +19,7 @@ export async function expectRaces(clerk: Clerk): Promise<void> {
   expect(winners).toEqual({ won: 'rail', failed: 'ask', open: null });
 
   const stop = new AbortController();
-  const worker = trips.work(trip, { removedSteps: 'any', signal: stop.signal });
+  const worker = trips.work(trip, { signal: stop.signal });
   await trips.send('a', 'paid', 'card');
   expect(await trips.result('a').finally(() => stop.abort())).toEqual([
     { winner: 'rail', value: 'by rail' },

@@ -25,15 +25,6 @@ export function* dividedSection(evidence: Evidence): Iterable<Finding> {
   }
 }
 
-/** A handler with only checkpoints goes on for half of the grace, so a short one cleans up. */
-export function* skippedFinally(evidence: Evidence): Iterable<Finding> {
-  for (const span of evidence.log.of('read')) {
-    if (span.name !== 'connection' || span.end === 'returned') continue;
-    if (isStoppedWithin(evidence, span, evidence.scenario.options.graceMs / 2))
-      yield { job: span.job, said: `never reached its finally in ${span.process.name}` };
-  }
-}
-
 /** True if an orderly stop ended the span sooner than `ms` after the request to stop. */
 function isStoppedWithin(evidence: Evidence, span: Span, ms: number): boolean {
   const { process, abort, end, job } = span;

@@ -1,6 +1,6 @@
 import { unlistedMoves } from '../observed-moves.ts';
 import { miscounted, wrongCatch } from './attempts.ts';
-import { dividedSection, groupOverlap, skippedFinally } from './exclusion.ts';
+import { dividedSection, groupOverlap } from './exclusion.ts';
 import { starved } from './fairness.ts';
 import { lostEdit, missedTick, overLimit, wrongHook } from './options.ts';
 import type { Check, Evidence, Finding } from './oracle.ts';
@@ -26,7 +26,7 @@ const ORACLES: Readonly<Record<string, Readonly<Record<string, Check>>>> = {
   pauses: { idleSlot, slowReplay, concurrency, rate },
   waking: { stranded, lateWake, uncounted, unseenWait, mistakenEvent, mistakenChild },
   fairness: { starved },
-  exclusion: { dividedSection, skippedFinally, groupOverlap },
+  exclusion: { dividedSection, groupOverlap },
   attempts: { miscounted, wrongCatch },
   retries: { shippedAfterRefund, childAfterParent, repeatedStep, uselessRetry },
   options: { overLimit, lostEdit, missedTick, wrongHook },

@@ -1,0 +1,148 @@
+import { guardName, type StoredDecision } from '../format/index.ts';
+import type { CheckpointStore } from './checkpoint-store.ts';
+
+/** A job stores so many decisions. Its later calls count as unobserved. */
+const DECISIONS_MAX = 1_000;
+/** A decision names so many of its branches. */
+const DECISION_CALLS_MAX = 4;
+/** The check of all decisions up to a number, and of all unobserved calls. */
+const CHECK = 'Promise.race up to ';
+
+/** One call of `Promise.race` or `Promise.any`. */
+export interface OpenRace {
+  branches: number;
+  /** The races that were open when it began. */
+  readonly depth: number;
+  /** The outcomes that the handler had got when it began. */
+  readonly deliveries: number;
+  /** The keys of the branches that are the very promise of a call. */
+  readonly calls: string[];
+}
+
+/** The end of a branch, which would decide its race. */
+export interface BranchEnd {
+  readonly race: OpenRace;
+  readonly index: number;
+  /** The handler's last outcome at that time, and its position. */
+  readonly after: string | null;
+  readonly position: number;
+  /** That outcome has ended the branch, with no `await` outside steps between them. */
+  readonly isDirect: boolean;
+  /** The branch had ended before the race began. */
+  readonly isImmediate: boolean;
+  /** The handler has got no outcome since the race began. */
+  readonly isEarly: boolean;
+}
+
+/** A branch repeats a stored decision, makes a new one, or lacks an earlier call of this name. */
+type Verdict = 'repeats' | 'decides' | { readonly missing: string };
+
+/** The stored ends of a job's `Promise.race` and `Promise.any`. race-guard.ts has the rules. */
+export class Decisions {
+  readonly #store: CheckpointStore;
+  /** Those that this run has not repeated, in their order. */
+  #open: StoredDecision[] = [];
+  #lastNumber = 0;
+  /** The decisions up to this number are waived; null without a waiver. */
+  #waived: number | null = null;
+  readonly #rows: [number: number, row: StoredDecision][] = [];
+
+  constructor(store: CheckpointStore) {
+    this.#store = store;
+  }
+
+  /** True while a stored call or decision could contradict a winner. */
+  get hasDoubts(): boolean {
+    return this.#open.length > 0 || this.#unobservedBefore(Infinity) !== null;
+  }
+
+  get isFull(): boolean {
+    return this.#lastNumber >= DECISIONS_MAX;
+  }
+
+  /** See replay-check.ts. */
+  get check(): string {
+    return CHECK + this.#lastNumber;
+  }
+
+  /** Call it for each row of the guards, by name, and then call `load`. */
+  noteRow(name: string, row: StoredDecision): void {
+    const [decision, waiver] = [guardName('decision', ''), guardName('waiver', CHECK)];
+    if (name.startsWith(decision)) this.#rows.push([Number(name.slice(decision.length)), row]);
+    else if (name.startsWith(waiver))
+      this.#waived = Math.max(this.#waived ?? 0, Number(name.slice(waiver.length)));
+  }
+
+  load(): void {
+    const rows = this.#rows.splice(0).sort(([a], [b]) => a - b);
+    this.#lastNumber = Math.max(rows.at(-1)?.[0] ?? 0, this.#waived ?? 0);
+    // A `retry` may have given new attempts to the step whose failure has won.
+    const stands = ({ isDirect, after = '', afterPosition }: StoredDecision): boolean => {
+      const outcome = isDirect && this.#store.get(this.#store.keyAt(after));
+      return !isDirect || (Boolean(outcome) && (Object(outcome).position ?? 0) === afterPosition);
+    };
+    this.#open = rows.flatMap(([number, row]) =>
+      number > (this.#waived ?? 0) && stands(row) ? row : [],
+    );
+  }
+
+  /** A decision that this end repeats is used up. */
+  judge(end: BranchEnd): Verdict {
+    for (const [at, decision] of this.#open.entries()) {
+      const relation = this.#compare(end, decision);
+      if (relation === 'contradicts') {
+        const { after } = decision;
+        return { missing: after === undefined ? '' : this.#store.nameOf(this.#store.keyAt(after)) };
+      }
+      if (relation === 'unrelated') continue;
+      this.#open.splice(at, 1);
+      return 'repeats';
+    }
+    const missing = this.#unobservedBefore(end.isDirect ? end.position : Infinity);
+    return missing === null ? 'decides' : { missing };
+  }
+
+  /** The key and the row of a new decision; null if the job has too many. */
+  rowFor(end: BranchEnd): [key: string, row: StoredDecision] | null {
+    if (this.isFull) return null;
+    const { race, index, after, position, isDirect, isEarly } = end;
+    const calls = race.calls.slice(0, DECISION_CALLS_MAX).map((key) => this.#store.placeOf(key));
+    const row: StoredDecision = {
+      atMs: Date.now(),
+      winner: index,
+      branches: race.branches,
+      depth: race.depth,
+      after: after === null ? undefined : this.#store.placeOf(after),
+      afterPosition: position,
+      isDirect: isDirect || undefined,
+      isEarly: isEarly || undefined,
+      calls: calls.length > 0 && race.calls.length === calls.length ? calls : undefined,
+    };
+    return [this.#store.guardKeyOf('decision', String(++this.#lastNumber)), row];
+  }
+
+  #compare(end: BranchEnd, decision: StoredDecision): 'repeats' | 'contradicts' | 'unrelated' {
+    const { race } = end;
+    const store = this.#store;
+    const after = decision.after === undefined ? null : store.keyAt(decision.after);
+    const isShared = (call: string): boolean => race.calls.includes(store.keyAt(call));
+    if (race.calls.length > 0 && decision.calls?.some(isShared) === false) return 'unrelated';
+    const deliveries = after === null ? 0 : store.order.deliveriesAt(after);
+    // The race began too late to be the one that was decided.
+    const isLater = deliveries !== null && deliveries < race.deliveries + Number(!decision.isEarly);
+    const isSameSize = decision.branches === race.branches;
+    const isSameWinner = isSameSize && decision.winner === end.index;
+    if (decision.isDirect) {
+      if (end.isDirect && end.after === after) return 'repeats';
+      if (isLater && !end.isImmediate) return 'unrelated';
+      return isSameWinner && deliveries !== null ? 'repeats' : 'contradicts';
+    }
+    if (!isSameSize || decision.depth !== race.depth) return 'unrelated';
+    if (isSameWinner) return isLater && end.isDirect ? 'unrelated' : 'repeats';
+    return isLater && !end.isImmediate ? 'unrelated' : 'contradicts';
+  }
+
+  #unobservedBefore(position: number): string | null {
+    return this.#waived === null ? this.#store.history.unobservedBefore(position) : null;
+  }
+}

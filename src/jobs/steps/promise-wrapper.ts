@@ -1,0 +1,109 @@
+import { currentOwner, runAsOwner, trackScopes } from '../../client/internal.ts';
+import { warn } from '../../work/index.ts';
+import { runsOf, type StoredJob } from '../format/index.ts';
+import type { WorkerContext } from '../run/context.ts';
+
+/*
+ * The only file that touches `Promise.race` and `Promise.any`. They are wrapped while a worker may
+ * run a handler with steps, and restored afterwards. Outside such a handler, the wrappers only pass
+ * their argument on. race-guard.ts says why a replay must see these calls.
+ */
+
+const WRAPPED = ['race', 'any'] as const;
+
+/** The wrapped function that a handler has called. */
+export type RaceKind = (typeof WRAPPED)[number];
+
+/** Returns the branches that the real function gets. */
+type Watch = (kind: RaceKind, branches: Iterable<unknown>) => Iterable<unknown>;
+
+/** The async context of one call of a handler. A socket may keep it, so it lets go of its run. */
+export class ObservedCall {
+  watch: Watch | null;
+
+  constructor(watch: Watch) {
+    this.watch = watch;
+  }
+}
+
+let users = 0;
+let restores: (() => void)[] = [];
+
+function wrap(kind: RaceKind): () => void {
+  const original: (branches: Iterable<unknown>) => Promise<unknown> = Promise[kind];
+  const wrapper = {
+    [kind](branches: Iterable<unknown>): Promise<unknown> {
+      const owner = currentOwner();
+      const watch = owner instanceof ObservedCall ? owner.watch : null;
+      return original.call(this, watch === null ? branches : watch(kind, branches));
+    },
+  }[kind];
+  Reflect.set(Promise, kind, wrapper);
+  // Somebody else may have wrapped it again.
+  return () => void (Promise[kind] === wrapper && Reflect.set(Promise, kind, original));
+}
+
+/** Wraps the functions, and keeps async contexts, until the result is called. */
+function useWrappers(): () => void {
+  if (users++ === 0) restores = [trackScopes(), ...WRAPPED.map(wrap)];
+  return () => {
+    if (--users === 0) for (const restore of restores) restore();
+  };
+}
+
+/**
+ * Decides which calls of a worker's handlers are observed. An async context slows every promise on
+ * Node 20, so a handler that has finished a job without steps gets none, until it calls a step.
+ */
+export class RaceObservation {
+  readonly #context: Pick<WorkerContext, 'keys' | 'names'>;
+  /** By the name of the handler. It lacks one that has neither called a step nor returned. */
+  readonly #usesSteps = new Map<string | undefined, boolean>();
+  readonly #canWrap = WRAPPED.every((kind) => Reflect.set(Promise, kind, Promise[kind]));
+  /** Set once a handler has called a step. */
+  #release: (() => void) | null = null;
+
+  constructor(context: Pick<WorkerContext, 'keys' | 'names'>) {
+    this.#context = context;
+  }
+
+  /** True if the next call of this job's handler must go through `begin`. */
+  observes(job: StoredJob): boolean {
+    const isPlain = runsOf(job) === 0 && this.#usesSteps.get(this.#handlerOf(job)) === false;
+    return this.#canWrap && !isPlain;
+  }
+
+  /** Call the handler with the returned `run`, and call `end` when its run is over. */
+  begin(watch: Watch) {
+    const owner = new ObservedCall(watch);
+    const release = useWrappers();
+    const end = (): void => {
+      if (owner.watch !== null) release();
+      owner.watch = null;
+    };
+    return { owner, run: (handler: () => unknown) => runAsOwner(owner, handler), end };
+  }
+
+  noteSteps(job: StoredJob): void {
+    this.#usesSteps.set(this.#handlerOf(job), true);
+    if (this.#release !== null) return;
+    this.#release = useWrappers();
+    if (this.#canWrap) return;
+    const said = 'Promise is frozen, so a replay cannot keep the winner of a Promise.race';
+    warn(this.#context.keys.what, `${said}; use race in handlers with steps`);
+  }
+
+  noteReturn(job: StoredJob): void {
+    const handler = this.#handlerOf(job);
+    if (!this.#usesSteps.has(handler)) this.#usesSteps.set(handler, false);
+  }
+
+  close(): void {
+    this.#release?.();
+    this.#release = () => {};
+  }
+
+  #handlerOf({ name }: StoredJob): string | undefined {
+    return this.#context.names === undefined ? undefined : name;
+  }
+}

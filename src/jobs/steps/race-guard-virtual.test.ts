@@ -1,0 +1,238 @@
+import { setTimeout as wait } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
+import { expect, test, vi } from 'vitest';
+import { slow, some } from '../../io/testing/tiers.ts';
+import { type JobHandler, type JobRun, race } from '../../recipes/index.ts';
+import { collectWarnings, down, HOUR_MS, type Scene, withJob } from '../testing/job-scene.ts';
+
+const warnings = collectWarnings();
+const QUIET = { leaseTtlMs: HOUR_MS, attempts: 1, onError() {} };
+
+/** Returns the winner, which is `ship` at first. `slow` takes 3 s once the handler has acted. */
+type Choice = (run: JobRun, slow: () => Promise<void>) => Promise<unknown>;
+
+const ship = (run: JobRun, name = 'ship') => run.step(name, () => 'ship');
+const late = (run: JobRun) => run.sleep('deadline', 300).then(() => 'refund');
+const behindRead: Choice = (run, slow) => Promise.race([slow().then(() => ship(run)), late(run)]);
+
+/** Acts on the winner, and replays after a sleep. Returns the winners on which it has acted. */
+function acting(choose: Choice, acted: unknown[]): JobHandler {
+  return async (_, run) => {
+    const winner = await choose(run, () => wait(acted.length === 0 ? 10 : 3_000));
+    await run.step(`act-${winner}`, () => acted.push(winner));
+    await run.sleep('night', 10_000);
+    return winner;
+  };
+}
+
+/** Leaves the rows as a run without the guard stores them. */
+async function forgetGuard({ clerk }: Scene): Promise<void> {
+  for await (const { key, value } of clerk.scan({ prefix: 'queue/q/checkpoint/' })) {
+    if (key.includes('.guards/')) await clerk.delete(key);
+    else await clerk.put(key, JSON.stringify({ ...JSON.parse(value), isObserved: undefined }));
+  }
+}
+
+const CHOICES = Object.entries<Choice>({
+  'a read before its step': behindRead,
+  'a read after its step': (run, slow) =>
+    Promise.race([ship(run).then((value) => slow().then(() => value)), late(run)]),
+  'a read in Promise.any': (run, slow) =>
+    Promise.any([run.step('rail', down), slow().then(() => ship(run)), late(run)]),
+  'a read in a nested race': (run, slow) =>
+    Promise.race([behindRead(run, slow), run.waitFor('no')]),
+  'a read, beside a rival with the same deadline': async (run, slow) => {
+    const deadline = late(run);
+    const shipping = Promise.race([slow().then(() => ship(run)), deadline]);
+    return (await Promise.all([shipping, Promise.race([run.waitFor('no'), deadline])]))[0];
+  },
+});
+
+some.each(CHOICES)('a winner stays one behind %s', (_, choose) =>
+  withJob(async ({ work, end }) => {
+    const acted: unknown[] = [];
+    work(acting(choose, acted), QUIET);
+    expect([await end(), acted, warnings()]).toEqual(['ship', ['ship'], '']);
+  }),
+);
+
+some.each(CHOICES)('without a stored decision, a winner stays one behind %s', (_, choose) =>
+  withJob(async (scene) => {
+    const acted: unknown[] = [];
+    await (await wait(1_500, scene.work(acting(choose, acted), QUIET)))();
+    await forgetGuard(scene);
+    scene.work(acting(choose, acted), QUIET);
+    expect([await scene.end(), acted]).toEqual(['ship', ['ship']]);
+  }),
+);
+
+test('a winner stays one if both branches have ended before a later run reaches the race', () =>
+  withJob(async ({ work, end }) => {
+    const acted: unknown[] = [];
+    const choose: Choice = async (run, slow) => {
+      const branches = [late(run), run.step('ship', () => wait(100, 'ship'))];
+      return await slow().then(() => Promise.race(branches));
+    };
+    work(acting(choose, acted), QUIET);
+    expect([await end(), acted]).toEqual(['ship', ['ship']]);
+  }));
+
+test('a winner stays one if the run ends in its first step, before that has a row', () =>
+  withJob(async ({ work, end }) => {
+    const acted: unknown[] = [];
+    const handler: JobHandler = async ({ run: count }, run) => {
+      const read = () => wait(count === 1 ? 10 : 3_000, 'ship');
+      const winner = await Promise.race([ship(run).then(read), late(run)]);
+      await run.step(`act-${winner}`, () => wait(count === 1 ? HOUR_MS : 1, acted.push(winner)));
+    };
+    await (await wait(1_000, work(handler, { ...QUIET, graceMs: 0 })))();
+    work(handler, QUIET);
+    await end();
+    expect(acted).toEqual(['ship', 'ship']);
+  }));
+
+some.each([true, false])(
+  'a renamed winner fails its job, and only force decides again (observed: %s)',
+  (isObserved) =>
+    withJob(async (scene) => {
+      const { jobs, work } = scene;
+      const acted: unknown[] = [];
+      await (await wait(1_500, work(acting(behindRead, acted), QUIET)))();
+      if (!isObserved) await forgetGuard(scene);
+      const renamed: Choice = (run) => Promise.race([run.waitFor('shipped'), late(run)]);
+      work(acting(renamed, acted), QUIET);
+      const said = /another winner.*has not reached "(act-)?ship".*bring.*retry.*force/;
+      await expect(jobs.result('a')).rejects.toThrow(said);
+      await jobs.retry('a');
+      await expect(jobs.result('a')).rejects.toThrow(said);
+      expect(acted).toEqual(['ship']);
+      await jobs.retry('a', { force: true });
+      expect([await jobs.result('a'), acted]).toEqual(['refund', ['ship', 'refund']]);
+    }),
+);
+
+slow('a loser that ends after an await of its own gets no step, and no result', () =>
+  withJob(async ({ jobs, work }) => {
+    const acted: unknown[] = [];
+    const choose: Choice = (run, slow) =>
+      Promise.race([slow().then(() => ship(run)), late(run).then((value) => wait(5, value))]);
+    work(acting(choose, acted), QUIET);
+    await expect(jobs.result('a')).rejects.toThrow('has not reached "ship"');
+    expect(acted).toEqual(['ship']);
+  }),
+);
+
+slow('force gives no new attempts to a failure that the handler has got over', () =>
+  withJob(async ({ jobs, work }) => {
+    let mails = 0;
+    work(async ({ run: count }, run) => {
+      await run.step('mail', () => ++mails && down()).catch(String);
+      await Promise.race([(count === 1 ? ship(run) : run.waitFor('no')).then(), late(run)]);
+      await run.sleep('night', 1_000);
+    }, QUIET);
+    await expect(jobs.result('a')).rejects.toThrow('another winner');
+    await jobs.retry('a', { force: true }).then(() => jobs.result('a'));
+    expect(mails).toBe(1);
+  }),
+);
+
+/** As a driver that gives each query a time limit. */
+const query = (ms: number) => Promise.race([wait(ms), wait(HOUR_MS).then(down)]);
+
+some.each<[string, (count: number) => number | null]>([
+  ['in each run', () => 100],
+  ['only in the first run', (count) => (count === 1 ? 100 : null)],
+  ['only in later runs', (count) => (count === 1 ? null : 100)],
+])("a library's race %s fails no job, also after a deployment", (_, queryMs) =>
+  withJob(async ({ work, end }) => {
+    work(async ({ run: count }, run) => {
+      const ms = queryMs(count);
+      await Promise.all([ms !== null && query(ms), ship(run, 'first'), ship(run, 'second')]);
+      await run.step(count === 1 ? 'removed' : 'added', () => 1);
+      await run.sleep('night', 500);
+      const winner = await Promise.race([run.waitFor('no'), late(run)]);
+      return await run.sleep('survey', 500).then(() => winner);
+    }, QUIET);
+    expect(await end()).toBe('refund');
+  }),
+);
+
+test('a step may be removed together with the race that limits its time', () =>
+  withJob(async ({ work, end }) => {
+    const limited = (task: Promise<unknown>) => Promise.race([task, wait(HOUR_MS)]);
+    work(async ({ run: count }, run) => {
+      if (count === 1) await limited(ship(run, 'removed'));
+      await limited(ship(run));
+      await run.sleep('night', 500);
+      return await limited(ship(run, 'last'));
+    }, QUIET);
+    expect(await end()).toBe('ship');
+  }));
+
+test('races inside a step and races without steps leave no row', () =>
+  withJob(async ({ clerk, work }) => {
+    work(async (_, run) => {
+      await query(5);
+      await run.step('inner', () => Promise.race([ship(run), wait(500)]));
+      await race(run, 'named', { ship: ship(run, 'other') });
+      await query(5).then(() => run.waitFor('no'));
+    });
+    await wait(1_000);
+    const { entries } = await clerk.range({ prefix: 'queue/q/checkpoint/' });
+    expect(entries.filter(({ key }) => /\.guards|\.waits/.test(key))).toHaveLength(1);
+  }));
+
+test('Promise is wrapped only while a handler may have steps, and works as usual', async () => {
+  // Simulated workers of other tests were killed, and have left their wrappers.
+  vi.resetModules();
+  const { RaceObservation } = await import('./promise-wrapper.ts');
+  const before = [Promise.race, Promise.any];
+  const wrapped = () => [Promise.race, Promise.any].map((each) => !before.includes(each)).join();
+  const [observation, job] = [new RaceObservation(Object({})), Object({ attempts: 0 })];
+  const first = observation.begin((_, branches) => branches);
+  expect([observation.observes(job), wrapped()]).toEqual([true, 'true,true']);
+  observation.noteReturn(job);
+  first.end();
+  expect([observation.observes(job), wrapped()]).toEqual([false, 'false,false']);
+  observation.noteSteps(job);
+  class Own<T> extends Promise<T> {}
+  expect([observation.observes(job), wrapped()]).toEqual([true, 'true,true']);
+  expect([Own.race([1]) instanceof Own, await Promise.any([2])]).toEqual([true, 2]);
+  observation.close();
+  expect(wrapped()).toBe('false,false');
+});
+
+test('a wrong argument of Promise.race rejects, as it does outside a handler', () =>
+  withJob(async ({ work, end }) => {
+    work(() => Promise.race(Object(1)).catch(({ name }) => name));
+    expect(await end()).toBe('TypeError');
+  }));
+
+test('a worker says so if it cannot wrap Promise.race', () =>
+  withJob(async ({ work, end }) => {
+    Object.defineProperty(Promise, 'race', { writable: false });
+    try {
+      await (
+        await wait(
+          100,
+          work((_, run) => ship(run)),
+        )
+      )();
+    } finally {
+      Object.defineProperty(Promise, 'race', { writable: true });
+    }
+    expect([await end(), warnings()]).toEqual(['ship', expect.stringContaining('is frozen')]);
+  }));
+
+const FIXTURE = new URL('../golden/format-1-guard.json', import.meta.url);
+
+test('a decision is stored as in the fixture', async () => {
+  let text = '';
+  await withJob(async ({ clerk, work }) => {
+    await (await wait(1_500, work(acting(behindRead, []), QUIET)))();
+    const { entries } = await clerk.range({ prefix: 'queue/q/checkpoint/' }, { as: 'json' });
+    const rows = entries.map(({ key, value }) => [key.replace(/^.*-\w{8}/, ''), value]);
+    text = JSON.stringify(Object.fromEntries(rows), null, 2).replace(/\d{13}/g, '1000000000000');
+  });
+  await expect(`${text}\n`).toMatchFileSnapshot(fileURLToPath(FIXTURE));
+});
