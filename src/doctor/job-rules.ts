@@ -18,8 +18,8 @@ export function shortenedIds({ present }: Examination): readonly Problem[] {
     .map(({ name }) => name);
   if (members.length === 0) return [];
   const text =
-    'Live data take over half of the quota. So job queues keep the ids that applications give for ' +
-    'ten minutes instead of a day, and a later repeat runs again.';
+    'Live data take over half of the quota. So job queues keep the ids that applications give ' +
+    'for ten minutes instead of a day, and a later repeat runs again.';
   const next = 'Give such queues a keepMs, delete data, or raise --quota-backend-bytes.';
   return [{ kind: 'jobs', members, text, next }];
 }

@@ -292,13 +292,7 @@ export function queue(owner: Clerk, name: string, options: QueueOptions = {}): Q
     },
     async send(id, event, ...rest) {
       const [data, given = {}] = rest;
-      check(`${keys.what}: send: id`, id, NAME);
-      check(`${keys.what}: send: name`, event, NAME);
-      checkOptions(`${keys.what}: send`, given, SEND_RULES);
-      if (rest.length > 0 && data === undefined) {
-        const said = 'send: the data are undefined, and the job would get true';
-        throw keys.invalid(`${said}; give a value, such as true, false or null`);
-      }
+      checkSend(keys, id, event, rest);
       const { tx } = given;
       const store = limited(clerk, given);
       if (tx === undefined)
@@ -349,6 +343,22 @@ function checkAdd(keys: Keys, given: AddOptions): void {
   if (given.id !== undefined && given.deduplication?.replace === true) {
     const why = 'an add with a taken id does nothing, so its new data would be lost';
     throw keys.invalid(`add: give id or deduplication.replace, not both, because ${why}`);
+  }
+}
+
+function checkSend(
+  keys: Keys,
+  id: string,
+  event: string,
+  rest: [unknown?, (SendOptions | undefined)?],
+): void {
+  const [data, given = {}] = rest;
+  check(`${keys.what}: send: id`, id, NAME);
+  check(`${keys.what}: send: name`, event, NAME);
+  checkOptions(`${keys.what}: send`, given, SEND_RULES);
+  if (rest.length > 0 && data === undefined) {
+    const said = 'send: the data are undefined, and the job would get true';
+    throw keys.invalid(`${said}; give a value, such as true, false or null`);
   }
 }
 

@@ -1,5 +1,16 @@
-import { simulator } from '../../io/index.ts';
-import { check, checkOptions, FUNCTION, type RecipeContext } from '../../work/index.ts';
+import { LeasedKey, traitsOf } from '../../client/internal.ts';
+import { simulator, sleep } from '../../io/index.ts';
+import {
+  check,
+  checkOptions,
+  FUNCTION,
+  hasCode,
+  RECIPE_LIMITS,
+  type RecipeContext,
+  warn,
+  whenThereIsRoom,
+  withoutTimeout,
+} from '../../work/index.ts';
 import type { Keys } from '../format/index.ts';
 import type { WithProducer } from '../producer/shared-producer.ts';
 import { nameOfQueue } from '../records/queue-object.ts';
@@ -7,7 +18,9 @@ import type { SettingsChanges } from '../records/settings.ts';
 import type { JobHandler, JobHandlers, QueueWorker, WorkOptions } from '../run/context.ts';
 import { checkWorkOptions, refuseMisplaced } from '../run/ignored-options.ts';
 import { HANDLERS, RATE_RULES, WORK_RULES } from '../run/rules.ts';
-import { type WorkerHandle, work } from './worker.ts';
+import { warnIfUnreachable } from './outage-warning.ts';
+import { newWorkerName } from './prefetch.ts';
+import { Worker, type WorkerSetup } from './worker.ts';
 
 type WatchedQueue = Parameters<ReturnType<typeof simulator>['worker']>[0];
 
@@ -16,6 +29,11 @@ interface QueueParts extends RecipeContext {
   readonly withProducer: WithProducer;
   /** The options of the queue object. */
   readonly kept: Pick<SettingsChanges, 'keepMs' | 'keepHistory'>;
+}
+
+/** Leads to the worker of one call of `work`, which is replaced with its lease. */
+interface WorkerHandle {
+  present: Pick<Worker, 'resize' | 'takeIfIdle'> | null;
 }
 
 /** See `Queue.work`. A wrong argument rejects the result. */
@@ -69,4 +87,33 @@ export function startWorker(
     },
     // `defineProperty` does not tell the type checker of the new property.
   }) as QueueWorker;
+}
+
+/** Starts a new worker after each loss of a lease. */
+async function work(setup: WorkerSetup, handle: WorkerHandle): Promise<void> {
+  const { clerk, keys, options } = setup;
+  const { signal, leaseTtlMs: ttlMs = RECIPE_LIMITS.leaseTtlMs } = options;
+  const isStopped = (): boolean => signal?.aborted === true;
+  let worker: Worker | null = null;
+  while (!isStopped()) {
+    let key: LeasedKey | null = null;
+    try {
+      const lease = await whenThereIsRoom(setup, keys.what, signal, () =>
+        warnIfUnreachable(setup, clerk.lease({ ttlMs, ...withoutTimeout(signal) })),
+      );
+      const followsOutage: boolean = worker?.metOutage === true;
+      const name = newWorkerName(options);
+      key = new LeasedKey(setup, { key: keys.workers + name, lease, ownsLease: true });
+      worker = new Worker(setup, name, key);
+      handle.present = worker;
+      return await worker.work(followsOutage);
+    } catch (error) {
+      if (isStopped() && (key === null || hasCode(error, 'CLOSED'))) return;
+      // The worker does not know which jobs it holds now. A new worker settles that.
+      if (traitsOf(error).retry === 'never') throw error;
+      if (hasCode(error, 'CLUSTER_REPLACED'))
+        warn(`${keys.what}: its worker restarts, because the cluster was replaced`, error);
+    }
+    await sleep(setup.clock, RECIPE_LIMITS.campaignPauseMs);
+  }
 }

@@ -1,23 +1,14 @@
 import { KvError } from '../../api/index.ts';
 import type { Entry } from '../../client/index.ts';
-import { LeasedKey, onLossBehind, traitsOf } from '../../client/internal.ts';
+import { type LeasedKey, onLossBehind, traitsOf } from '../../client/internal.ts';
 import {
   onAbort,
   processName,
   setApplicationTimer,
-  sleep,
   sleepOrThrow,
   type Timer,
 } from '../../io/index.ts';
-import {
-  hasCode,
-  isOfStore,
-  RECIPE_LIMITS,
-  warn,
-  watchForOutage,
-  whenThereIsRoom,
-  withoutTimeout,
-} from '../../work/index.ts';
+import { isOfStore, watchForOutage, withoutTimeout } from '../../work/index.ts';
 import { encode, jobOf, type Located, orderOf } from '../format/index.ts';
 import { MOVED_JOBS_MAX } from '../records/batches.ts';
 import { waitAtMost } from '../records/changes.ts';
@@ -51,7 +42,7 @@ import { LostRuns } from './lost-runs.ts';
 import { recoverJobs } from './lost-workers.ts';
 import { warnIfUnreachable } from './outage-warning.ts';
 import { mayBePoison, runAlone } from './poison-jobs.ts';
-import { JobBuffer, newWorkerName, prefetchOf, recordStart } from './prefetch.ts';
+import { JobBuffer, prefetchOf, recordStart } from './prefetch.ts';
 import { RecentSuspensions, recheckJobs } from './recent-suspensions.ts';
 import { followRole, isEndOf } from './roles.ts';
 import { Run, type RunServices } from './run.ts';
@@ -64,42 +55,8 @@ const PREFETCH_CHECK_MS = 250;
 /** After an outage, workers leave each other this long to give their jobs back. */
 const RECOVERY_DELAY_MS = 3_000;
 
-interface WorkerSetup extends Omit<WorkerContext, 'worker' | 'signal' | 'settings'> {
+export interface WorkerSetup extends Omit<WorkerContext, 'worker' | 'signal' | 'settings'> {
   readonly own: OwnSettings;
-}
-
-/** Leads to the worker of one call of `work`, which is replaced with its lease. */
-export interface WorkerHandle {
-  present: Pick<Worker, 'resize' | 'takeIfIdle'> | null;
-}
-
-/** See `Queue.work`. */
-export async function work(setup: WorkerSetup, handle: WorkerHandle): Promise<void> {
-  const { clerk, keys, options } = setup;
-  const { signal, leaseTtlMs: ttlMs = RECIPE_LIMITS.leaseTtlMs } = options;
-  const isStopped = (): boolean => signal?.aborted === true;
-  let worker: Worker | null = null;
-  while (!isStopped()) {
-    let key: LeasedKey | null = null;
-    try {
-      const lease = await whenThereIsRoom(setup, keys.what, signal, () =>
-        warnIfUnreachable(setup, clerk.lease({ ttlMs, ...withoutTimeout(signal) })),
-      );
-      const followsOutage: boolean = worker?.metOutage === true;
-      const name = newWorkerName(options);
-      key = new LeasedKey(setup, { key: keys.workers + name, lease, ownsLease: true });
-      worker = new Worker(setup, name, key);
-      handle.present = worker;
-      return await worker.work(followsOutage);
-    } catch (error) {
-      if (isStopped() && (key === null || hasCode(error, 'CLOSED'))) return;
-      // The worker does not know which jobs it holds now. A new worker settles that.
-      if (traitsOf(error).retry === 'never') throw error;
-      if (hasCode(error, 'CLUSTER_REPLACED'))
-        warn(`${keys.what}: its worker restarts, because the cluster was replaced`, error);
-    }
-    await sleep(setup.clock, RECIPE_LIMITS.campaignPauseMs);
-  }
 }
 
 /**
@@ -109,7 +66,7 @@ export async function work(setup: WorkerSetup, handle: WorkerHandle): Promise<vo
  *      ├────────────────┼── the store was unavailable ──▶ gives back all, once it can
  *      └────────────────┴── the lease is lost otherwise ──▶ others recover its jobs
  */
-class Worker {
+export class Worker {
   /** True if the store, and not this process, has ended the worker. */
   metOutage = false;
   readonly #context: WorkerContext;
