@@ -58,7 +58,9 @@ function retryChange(
 ): Change {
   // A forced retry of all outdated jobs would run old data after new data.
   const hasChoices =
-    plan.steps.length > 0 || plan.parent > 0 || (plan.jobs === 1 && plan.outdated > 0);
+    plan.steps.length > 0 ||
+    plan.parent + plan.cleanUp > 0 ||
+    (plan.jobs === 1 && plan.outdated > 0);
   const preview = (field: (name: string) => string): Preview => {
     const chosen = hasChoices ? field('resume') : 'safe';
     const step = plan.steps.find((_, at) => chosen === `${at}`);
@@ -84,6 +86,12 @@ function retryChange(
             This includes {jobCount(plan.parent)} whose parent may have gone on without the result.
           </p>
         )}
+        {choice.isForced && plan.cleanUp > 0 && (
+          <p class="alert warning">
+            This includes {jobCount(plan.cleanUp)} whose job in the failure queue has begun. That
+            job is removed unfinished.
+          </p>
+        )}
         {(choice.isForced || step) && <Risk step={choice.step} />}
       </>
     );
@@ -95,14 +103,15 @@ function retryChange(
 
 /** The jobs that a retry without force leaves, by reason. */
 function leftBy(
-  { jobs, outdated, parent, inDoubt }: RetryPreview,
+  { jobs, outdated, parent, cleanUp, inDoubt }: RetryPreview,
   step: RetryPreview['steps'][number] | undefined,
 ): [jobs: number, reason: string][] {
   const all: [number, string][] = [
     [outdated, 'a newer job with the same deduplication key has followed'],
     [parent, 'the parent may have acted on the failure'],
+    [cleanUp, 'the job in the failure queue has begun'],
     step
-      ? [jobs - outdated - parent - step.jobs, 'that step has not failed there']
+      ? [jobs - outdated - parent - cleanUp - step.jobs, 'that step has not failed there']
       : [inDoubt, 'the handler may have acted on the failure'],
   ];
   return all.filter(([left]) => left > 0);

@@ -188,6 +188,7 @@ export interface RetryPreview extends Coverage {
   readonly jobs: number;
   readonly outdated: number;
   readonly parent: number;
+  readonly cleanUp: number;
   readonly inDoubt: number;
   readonly steps: readonly { name: string; jobs: number; inDoubt: number }[];
 }

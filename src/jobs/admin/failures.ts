@@ -126,6 +126,8 @@ export interface RetryForecast extends Coverage {
   /** So many of them need `force`, because of a newer job or because of their parent. */
   readonly outdated: number;
   readonly parent: number;
+  /** So many need it because their job in the `failureQueue` has begun. */
+  readonly cleanUp: number;
   /** So many of the others need `from` or `force`. */
   readonly inDoubt: number;
   /** The choices for `from`, with the jobs that each would retry, and has in doubt. */
@@ -165,8 +167,8 @@ export async function forecastRetry(
       if (steps.size < STORED_NAMES_MAX) steps.set(name, step);
     }
   });
-  const { outdated, parent, inDoubt } = left;
-  return { jobs, outdated, parent, inDoubt, steps: [...steps.values()], ...coverage };
+  const { outdated, parent, cleanUp, inDoubt } = left;
+  return { jobs, outdated, parent, cleanUp, inDoubt, steps: [...steps.values()], ...coverage };
 }
 
 async function visitFailures(

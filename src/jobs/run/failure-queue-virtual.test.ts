@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import type { Clerk } from '../../client/index.ts';
 import { slow } from '../../io/testing/tiers.ts';
 import { beforeTxn } from '../../recipes/testing/races.ts';
+import { forecastRetry } from '../admin/failures.ts';
 import { Keys } from '../format/index.ts';
 import { type Queue, queue } from '../queue.ts';
 import { QUEUE_LIMITS } from '../records/limits.ts';
@@ -246,11 +247,13 @@ test.each<[string, JobHandler, WorkOptions]>([
   ['is in its backoff', down, { backoffMs: 60_000 }],
   ['has failed', down, { attempts: 1 }],
 ])('retry needs force while that job %s, and then removes it', (_, handler, options) =>
-  withFailure(async ({ jobs, work, end }, failures) => {
+  withFailure(async ({ clerk, jobs, work, end }, failures) => {
     work(handler, { ...options, onError() {} }, failures);
     await sleep(500);
     await expect(jobs.retry('a')).rejects.toThrow('has begun to handle its failure');
     expect(await jobs.retryAll()).toBe(0);
+    const forecast = await forecastRetry(clerk, KEYS, { limit: 9, filter: null });
+    expect(forecast).toMatchObject({ jobs: 1, cleanUp: 1 });
     expect(await jobs.retry('a', { force: true })).toBe(true);
     expect(await failures.counts()).toMatchObject(NO_JOBS);
     expect(await end()).toBe('published');
