@@ -8,7 +8,6 @@
 export { NAME } from '../work/index.ts';
 export {
   cancelJob,
-  changeSettings,
   discardAllJobs,
   discardJob,
   type RescheduleOptions,
@@ -86,7 +85,7 @@ export type { Schedule, ScheduleSpec, SchedulesOptions } from './producer/schedu
 export { type SendOptions, type SendOutcome, sendEvent } from './producer/send.ts';
 export { type Queue, type QueueOptions, queue } from './queue.ts';
 export { Access, findJob, JOB_STATES, type JobState, type QueueStore } from './records/lookup.ts';
-export { readSettings, SETTING_NAMES } from './records/settings.ts';
+export { changeSettings, readSettings, SETTING_NAMES } from './records/settings.ts';
 export { StepError } from './records/step-error.ts';
 export type { TimelineEntry } from './records/timeline.ts';
 export { markOf } from './records/writes.ts';

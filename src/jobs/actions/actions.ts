@@ -34,13 +34,7 @@ import {
   workerOf,
 } from '../records/lookup.ts';
 import { tellParent } from '../records/parents.ts';
-import {
-  chosenKeepMs,
-  keepsHistory,
-  readSettings,
-  type SettingsChanges,
-  settingsWrite,
-} from '../records/settings.ts';
+import { chosenKeepMs, keepsHistory, readSettings } from '../records/settings.ts';
 import { type JobRows, losersOf, readHistory, readRows } from '../records/timeline.ts';
 import {
   dueAfter,
@@ -296,16 +290,6 @@ export async function setPaused(
   const compares = [{ key, is: isPaused ? 'equal' : 'greater', version: 0 } as const];
   const step = isPaused ? { put: key, value: encode({ pausedMs: Date.now() }) } : { delete: key };
   return await new Access(store, keys, calls).commit({ compares, success: [step] });
-}
-
-/** Changes a queue's stored settings. Its running workers follow them. */
-export async function changeSettings(queue: Access, changes: SettingsChanges): Promise<void> {
-  const { keys } = queue;
-  for (let retries = 0; retries < RETRIES_MAX; retries++) {
-    const request = settingsWrite(keys, await queue.get(keys.settings), changes);
-    if (request === null || (await queue.commit(request))) return;
-  }
-  throw new KvError('CONFLICT', `${keys.what}: its settings keep changing: try again`);
 }
 
 /** Options of `retry` and `retryAll`. */

@@ -1,3 +1,4 @@
+import { KvError } from '../../api/index.ts';
 import type { Condition, Entry, Step } from '../../client/index.ts';
 import {
   encode,
@@ -9,6 +10,7 @@ import {
 } from '../format/index.ts';
 import { QUEUE_LIMITS } from './limits.ts';
 import type { Access } from './lookup.ts';
+import { RETRIES_MAX } from './writes.ts';
 
 /*
  * One key holds the options on which all processes of a queue must agree. `work` stores those that
@@ -41,6 +43,16 @@ export interface Kept {
 export async function readSettings(queue: Access): Promise<QueueSettings> {
   const entry = await queue.get(queue.keys.settings);
   return (entry && ifReadable(() => settingsOf(queue.keys, entry))) ?? {};
+}
+
+/** Changes a queue's stored settings. Its running workers follow them. */
+export async function changeSettings(queue: Access, changes: SettingsChanges): Promise<void> {
+  const { keys } = queue;
+  for (let retries = 0; retries < RETRIES_MAX; retries++) {
+    const request = settingsWrite(keys, await queue.get(keys.settings), changes);
+    if (request === null || (await queue.commit(request))) return;
+  }
+  throw new KvError('CONFLICT', `${keys.what}: its settings keep changing: try again`);
 }
 
 /** The write that changes the key `entry`. Null if the changes would leave all as it is. */
