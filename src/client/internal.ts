@@ -41,7 +41,6 @@ export { placeIn } from './for-caller.ts';
 export { asPartial, failCommit, failPreparation, inDoubt } from './in-doubt.ts';
 export { InterruptibleGenerator } from './interruptible-generator.ts';
 export { jsonOf } from './json.ts';
-export { isWorkerd } from './on-fetch/workerd.ts';
 export { refuseOptions, refuseUnknown } from './option-names.ts';
 export { isSameCluster, type Namespace, type Origin, readerOf } from './origin.ts';
 export { rangeOf, txnOf } from './request.ts';
