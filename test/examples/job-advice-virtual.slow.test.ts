@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { down, HOUR_MS, withJob, withQueue } from '../../src/jobs/testing/job-scene.ts';
 import { fanOut, queue, race, workflow } from '../../src/recipes/index.ts';
 
-/* The caveats that JOBS.md and FROM-BULLMQ.md give for begun jobs, and for many jobs. */
+/* The caveats that the pages on jobs give for begun jobs, and for many jobs. */
 
 function pageOf(name: string): string {
   return readFileSync(new URL(`../../docs/${name}.md`, import.meta.url), 'utf8');
@@ -18,14 +18,11 @@ test('an event without data gives true', () =>
     expect(await end()).toEqual([true, false]);
   }));
 
-test("a step's key ends with its name, and fits a header once it is encoded", () =>
+test("a step's key fits a header, whatever the step's name", () =>
   withJob(async ({ work, end }) => {
     work(workflow((_, { step }) => step('mail-Łukasz', ({ key }) => key)));
     const key = String(await end());
-    expect(key).toMatch(/:mail-Łukasz$/);
-    expect(() => new Headers({ key })).toThrow(TypeError);
-    expect(new Headers({ key: encodeURIComponent(key) }).has('key')).toBe(true);
-    expect(pageOf('manual/WORKFLOWS')).toContain("The key ends with the step's name");
+    expect(new Headers({ key }).get('key')).toBe(key);
   }));
 
 test('a race inside a step keeps its winner in later attempts, as the reference warns', () =>

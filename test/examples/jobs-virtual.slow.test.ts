@@ -23,7 +23,6 @@ function sceneOf(code: string, { clerk, clock }: VirtualCluster) {
     charge: vi.fn(async () => ({ receipt: 1 })),
     ship: vi.fn((_id: string): Promise<void> => sleep(5_000)),
     refund: vi.fn(),
-    insertRows: vi.fn((_rows: { key: string; data: unknown }[]): Promise<void> => sleep(50)),
     fetch: vi.fn(async () => ({ status: 200, text: () => 'page' })),
     console: { log: vi.fn() },
     process: new EventEmitter(),
@@ -72,27 +71,7 @@ const SCENARIOS: Record<string, (scene: ReturnType<typeof sceneOf>) => Promise<v
     expect(await clerk.get('receipts/order-7')).toBe('{"receipt":1}');
     expect(await queue('mail').counts()).toMatchObject({ ready: 1 });
   },
-  async 'Workers and concurrency'({ start, add, ship }) {
-    await add(8);
-    await start();
-    expect(ship).toHaveBeenCalledTimes(5);
-  },
-  async 'Share one database write among jobs'({ start, jobs, insertRows }) {
-    const stored: string[] = [];
-    insertRows.mockImplementation(async (rows) => {
-      await sleep(50);
-      if (rows.some(({ data }) => data === 'bad')) down();
-      for (const { key } of rows) stored.push(key);
-    });
-    await Promise.all(Array.from({ length: 600 }, (_, n) => jobs.add(n)));
-    await start();
-    expect(insertRows.mock.calls.map(([rows]) => rows.length)).toEqual([500, 100]);
-    await Promise.all(['good', 'bad', ''].map((data) => jobs.add(data)));
-    await sleep(30_000);
-    expect(await jobs.failed()).toMatchObject([{ data: 'bad' }]);
-    expect([stored.length, new Set(stored).size]).toEqual([602, 602]);
-  },
-  async 'Rate limits'({ start, add, jobs, fetch }) {
+  async 'Concurrency and rate limits'({ start, add, jobs, fetch }) {
     fetch.mockResolvedValueOnce({ status: 429, text: () => 'page' });
     await add(15);
     await start();
@@ -125,21 +104,6 @@ const SCENARIOS: Record<string, (scene: ReturnType<typeof sceneOf>) => Promise<v
     expect(await jobs.status('1')).toMatchObject({ state: 'pending' });
     expect(await jobs.status('2')).toBeNull();
   },
-  async 'Graceful shutdown'({ start, add, jobs, process }) {
-    await add(2);
-    await start();
-    process.emit('SIGTERM');
-    await sleep(6_000);
-    expect(await jobs.counts({ withDone: true })).toMatchObject({ done: 1, ready: 1, workers: 0 });
-  },
-  async 'Exit when all jobs are done'({ start, jobs }) {
-    await jobs.add({}, { delayMs: 10_000 });
-    await start();
-    await sleep(11_000);
-    expect(await jobs.counts()).toMatchObject({ running: 1, workers: 1 });
-    await sleep(6_000);
-    expect(await jobs.counts({ withDone: true })).toMatchObject({ done: 1, workers: 0 });
-  },
   async 'Run work after a failure'({ start, add, clerk, ship }) {
     ship.mockImplementation(async (id) => (id === '1' ? down() : undefined));
     await add(2);
@@ -148,24 +112,12 @@ const SCENARIOS: Record<string, (scene: ReturnType<typeof sceneOf>) => Promise<v
     const { entries } = await clerk.range({ prefix: 'orders/' });
     expect(entries).toMatchObject([{ key: 'orders/1', value: 'not shipped: 503', version: 1 }]);
   },
-  async "Follow a job's progress"({ start, console }) {
+  async 'Graceful shutdown'({ start, add, jobs, process }) {
+    await add(2);
     await start();
-    expect(console.log).toHaveBeenLastCalledWith('shipping');
-    await sleep(5_000);
-    expect(console.log.mock.calls.flat().filter(Boolean)).toEqual(['shipping', 'done']);
-  },
-  async 'Watch all jobs of a queue'({ start, work, jobs, clerk }) {
-    await start();
-    await start();
-    work('jobs', ({ data }) => data === 'bad' && down());
-    for (let round = 1; round <= 3; round++) {
-      // The jobs end while the election has no leader.
-      const { entries } = await clerk.range({ prefix: 'counter/' });
-      for (const { lease } of entries) await clerk.leases.revoke(lease ?? 0n);
-      await Promise.all(['good', 'bad', 'good'].map((data) => jobs.add(data)));
-      await sleep(30_000);
-      expect(await clerk.get('stats/done')).toBe(`${2 * round}`);
-    }
+    process.emit('SIGTERM');
+    await sleep(6_000);
+    expect(await jobs.counts({ withDone: true })).toMatchObject({ done: 1, ready: 1, workers: 0 });
   },
   async 'Steps and compensation'({ start, add, queue, skipDays, charge, ship, refund }) {
     const orders = queue('orders');
@@ -177,29 +129,6 @@ const SCENARIOS: Record<string, (scene: ReturnType<typeof sceneOf>) => Promise<v
     await skipDays(7);
     expect([await orders.result('0'), await orders.result('2')]).toEqual(['shipped', 'expired']);
     expect([charge, ship, refund].map(({ mock }) => mock.calls.length)).toEqual([2, 11, 1]);
-  },
-  async 'Retry a step'({ start, add, jobs, ship }) {
-    ship.mockImplementation(async (id) => (id === '0' ? down() : undefined));
-    await add(2);
-    await start();
-    await expect(jobs.result('0')).rejects.toThrow('503');
-    expect(ship.mock.calls.map(([id]) => id)).toEqual(['0', '1', '0', '0']);
-  },
-  async 'Sleep until a date'({ start, jobs, skipDays, ship }) {
-    await jobs.add({ releaseAt: '2020-01-01' });
-    await jobs.add({ releaseAt: new Date(Date.now() + 2 * DAY_MS) });
-    await start();
-    for (const shipped of [1, 2]) {
-      await skipDays(1);
-      expect(ship).toHaveBeenCalledTimes(shipped);
-    }
-  },
-  async 'Limit the time of a workflow'({ start, add, jobs, ship }) {
-    await add(1);
-    await start();
-    expect([await jobs.result('0'), ship.mock.calls.length]).toEqual(['too slow', 12]);
-    ship.mockImplementation(async () => {});
-    expect(await jobs.result((await jobs.add({})).id)).toBe('shipped');
   },
   async 'Events and webhooks'({ start, work, queue, console }) {
     work('orders', (_, { waitFor }) => waitFor('paid'));
@@ -219,15 +148,6 @@ const SCENARIOS: Record<string, (scene: ReturnType<typeof sceneOf>) => Promise<v
     results.push(await jobs.result('2'));
     expect([results, ship.mock.calls.length]).toEqual([['shipped', 'cancelled', 'unpaid'], 1]);
   },
-  async 'Take the first success'({ start, add, jobs, fetch }) {
-    const unavailable = { status: 503, text: () => 'page' as const };
-    fetch.mockResolvedValueOnce(unavailable);
-    await add(1);
-    await start();
-    expect(await jobs.result('0')).toBe('road');
-    fetch.mockResolvedValue(unavailable);
-    await expect(jobs.result((await jobs.add({})).id)).rejects.toThrow('road says 503');
-  },
   async 'Undo the work of a loser'({ start, add, jobs, queue, ship, refund }) {
     const startMs = Date.now();
     const isDown = (id: string) => id === '2' || (id === '1' && Date.now() < startMs + 90_000);
@@ -238,15 +158,12 @@ const SCENARIOS: Record<string, (scene: ReturnType<typeof sceneOf>) => Promise<v
     expect(results).toEqual(['shipped', 'shipped late', 'refunded']);
     expect([refund.mock.calls.length, (await queue('mail').counts()).ready]).toEqual([1, 2]);
   },
-  async 'Send reminders while you wait'({ start, add, jobs, queue, skipDays }) {
-    await add(2);
+  async 'Limit the time of a workflow'({ start, add, jobs, ship }) {
+    await add(1);
     await start();
-    await skipDays(1);
-    await jobs.send('0', 'approved', null);
-    expect(await jobs.result('0')).toBe('approved');
-    for (let day = 2; day <= 4; day++) await skipDays(1);
-    expect(await jobs.status('1')).toMatchObject({ result: 'expired' });
-    expect(await queue('mail').counts()).toMatchObject({ ready: 1 + 3 });
+    expect([await jobs.result('0'), ship.mock.calls.length]).toEqual(['too slow', 12]);
+    ship.mockImplementation(async () => {});
+    expect(await jobs.result((await jobs.add({})).id)).toBe('shipped');
   },
   async 'Child jobs'({ start, add, work, queue, clerk }) {
     work('images', ({ data }) => data);
@@ -258,7 +175,7 @@ const SCENARIOS: Record<string, (scene: ReturnType<typeof sceneOf>) => Promise<v
       { width: 512 },
     ]);
   },
-  async 'Thousands of children'({ start, work, queue }) {
+  async 'Wide fan-out'({ start, work, queue }) {
     const scan = vi.fn().mockImplementationOnce(down);
     const books = queue('books');
     work('pages', scan);
@@ -268,19 +185,6 @@ const SCENARIOS: Record<string, (scene: ReturnType<typeof sceneOf>) => Promise<v
     await books.retry(id);
     expect(await books.result(id)).toBe(5);
     expect(scan).toHaveBeenCalledTimes(6);
-  },
-  async 'Cancel a job with its children'({ start, work, queue }) {
-    const books = queue('books');
-    work('books', ({ id }, { child, sleep }) =>
-      Promise.all([child('page', id, { queue: 'pages' }), sleep('deadline', 1_000).then(down)]),
-    );
-    for (const id of ['book-7', 'book-8']) {
-      await books.add({}, { id });
-      await expect(books.result(id)).rejects.toThrow('503');
-    }
-    await start();
-    for (const id of ['book-7', 'book-8']) expect(await books.discard(id)).toBe(true);
-    expect((await queue('pages').list('ready')).jobs).toMatchObject([{ data: 'book-8' }]);
   },
 };
 

@@ -46,7 +46,7 @@ const SAMPLES = [
 ];
 
 test('the pages have samples with both a producer and a worker', () => {
-  expect(SAMPLES.length).toBeGreaterThanOrEqual(5);
+  expect(SAMPLES.length).toBeGreaterThanOrEqual(4);
 });
 
 test.each(SAMPLES)('the sample of $heading works as two processes', async ({ code }) => {

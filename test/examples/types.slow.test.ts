@@ -18,7 +18,6 @@ const APPLICATION = `
   declare function charge(order: object, options: { idempotencyKey?: string, signal: AbortSignal }): Promise<object>;
   declare function ship(id: string, key?: string): Promise<void>;
   declare function refund(receipt: object, key: string): Promise<void>;
-  declare function insertRows(rows: object[]): Promise<void>;
   declare function buildReport(options: { signal: AbortSignal }): Promise<string>;
   declare function sendMail(text: string, options: { idempotencyKey?: string, signal: AbortSignal }): Promise<void>;
   declare function fetchRates(options: { signal: AbortSignal }): Promise<object>;

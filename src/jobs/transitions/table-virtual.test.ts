@@ -12,13 +12,13 @@ collectWarnings();
 
 const read = (path: string): string => readFileSync(new URL(path, import.meta.url), 'utf8');
 
-test("the manual's diagram has exactly the table's changes of state, without repairs", () => {
+test("the diagram in the docs has exactly the table's changes of state, without repairs", () => {
   const { reorder: _reorder, restore: _restore, ...usual } = TRANSITIONS;
   const listed = Object.values<Transition>(usual).flatMap((row) =>
     row.from.flatMap((from) => row.to.flatMap((to) => (from === to ? [] : `${from} --> ${to}`))),
   );
-  const manual = read('../../../docs/manual/JOBS.md').replaceAll('[*]', 'none');
-  expect(manual.match(/\w+ --> \w+/g)?.sort()).toEqual([...new Set(listed)].sort());
+  const page = read('../../../docs/internals/JOBS.md').replaceAll('[*]', 'none');
+  expect(page.match(/\w+ --> \w+/g)?.sort()).toEqual([...new Set(listed)].sort());
 });
 
 test('each row of the table has a function of its name', () => {
