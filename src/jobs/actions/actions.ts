@@ -312,20 +312,32 @@ export async function retryJob(
   options: RetryOptions,
 ): Promise<boolean> {
   const queue = new Access(store, keys, options);
-  let first: StoredFailure | undefined;
-  const isSame = (failure: StoredFailure): boolean => {
-    first ??= failure;
-    return failure.failedMs === first.failedMs;
-  };
-  for (let retries = 0; retries < RETRIES_MAX; retries++) {
-    const outcome = await planRetry(queue, id, options, isSame);
-    if (outcome === null) return false;
-    if (!('success' in outcome)) throw keys.invalid(`job ${JSON.stringify(id)} ${outcome.said}`);
-    if (await queue.commit(outcome)) return true;
-    // Otherwise a worker may have moved the job in the failureQueue.
-    if (first?.cleanUp === undefined) return false;
+  const outcome = await commitRetry(queue, options, await planRetry(queue, id, options));
+  if (typeof outcome === 'boolean') return outcome;
+  throw keys.invalid(`job ${JSON.stringify(id)} ${outcome.said}`);
+}
+
+/** Null if there is no job to retry. */
+type PlannedRetry = { readonly move: Move; readonly failure: StoredFailure } | Refusal | null;
+
+/** Plans again if a worker may have moved the job in the `failureQueue` meanwhile. */
+async function commitRetry(
+  queue: Access,
+  options: RetryChoice,
+  first: PlannedRetry,
+): Promise<boolean | Refusal> {
+  for (let [plan, retries] = [first, 0]; plan !== null; retries++) {
+    if (!('move' in plan)) return plan;
+    if (await queue.commit(plan.move)) return true;
+    const { id, cleanUp, failedMs } = plan.failure;
+    if (cleanUp === undefined) break;
+    if (retries === RETRIES_MAX) {
+      const said = 'its failureQueue keeps changing: try again';
+      throw new KvError('CONFLICT', `${queue.keys.whatJob(id)}: ${said}`);
+    }
+    plan = await planRetry(queue, id, options, (now) => now.failedMs === failedMs);
   }
-  throw new KvError('CONFLICT', `${keys.whatJob(id)}: its failureQueue keeps changing: try again`);
+  return false;
 }
 
 function refusalOf(plan: RetryPlan, { force, from = [] }: RetryChoice): Refusal | null {
@@ -378,7 +390,11 @@ export async function refusalByOthers(
   if (cleanUp?.hasBegun) {
     const { what } = cleanUp.queue.keys;
     const said = `has a job in ${what} that has begun to handle its failure`;
-    const advice = `let the job ${JSON.stringify(cleanUp.place.job.id)} finish there`;
+    const job = `the job ${JSON.stringify(cleanUp.place.job.id)}`;
+    const advice =
+      cleanUp.state === 'failed'
+        ? `retry or discard ${job}, which has failed there`
+        : `let ${job} finish there`;
     return { reason: 'cleanUp', said: `${said}: ${advice}, or remove it by a retry with force` };
   }
   if (failure.parent === undefined) return null;
@@ -422,7 +438,7 @@ async function planRetry(
   id: string,
   options: RetryChoice,
   isWanted = (_: StoredFailure): boolean => true,
-): Promise<Move | Refusal | null> {
+): Promise<PlannedRetry> {
   const { store, keys, calls } = queue;
   const entry = await queue.get(keys.failed + id);
   if (entry === null) return null;
@@ -461,12 +477,9 @@ async function planRetry(
     if (!(await store.txn({ compares, success }, calls).catch(failPreparation)).succeeded)
       return null;
   }
-  const move = retry(keys, entry, failure, Date.now());
-  return along(
-    along(move, [...reopened.flat(), ...keySteps], ofKey),
-    removal.success,
-    removal.compares,
-  );
+  const steps = [...reopened.flat(), ...keySteps, ...removal.success];
+  const conditions = [...ofKey, ...removal.compares];
+  return { move: along(retry(keys, entry, failure, Date.now()), steps, conditions), failure };
 }
 
 /** The writes that give a step new attempts. */
@@ -526,9 +539,9 @@ export async function retryAllJobs(
   const steps = new Set<string>();
   let skipped = 0;
   const left = noLeftJobs();
-  const apply = async (outcome: Move | Refusal | null): Promise<boolean> => {
-    if (outcome === null) return false;
-    if ('success' in outcome) return await queue.commit(outcome);
+  const apply = async (plan: PlannedRetry): Promise<boolean> => {
+    const outcome = await commitRetry(queue, options, plan);
+    if (typeof outcome === 'boolean') return outcome;
     skipped++;
     left[outcome.reason]++;
     for (const name of outcome.steps ?? []) if (steps.size < STORED_NAMES_MAX) steps.add(name);

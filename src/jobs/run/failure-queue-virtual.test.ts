@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import type { Clerk } from '../../client/index.ts';
 import { slow } from '../../io/testing/tiers.ts';
 import { beforeTxn } from '../../recipes/testing/races.ts';
+import { retryAllJobs } from '../actions/actions.ts';
 import { forecastRetry } from '../admin/failures.ts';
 import { Keys } from '../format/index.ts';
 import { type Queue, queue } from '../queue.ts';
@@ -277,4 +278,22 @@ test('retry is refused if that job begins just before its commit', () =>
     const take = { move: { prefix: own.ready }, to: own.takenBy('w'), limit: 1 };
     beforeTxn(clerk, () => clerk.txn({ success: [take] }));
     await expect(jobs.retry('a')).rejects.toThrow('has begun to handle its failure');
+  }));
+
+test('retryAll reports a job whose clean-up begins just before its commit', () =>
+  withFailure(async ({ clerk }) => {
+    const own = KEYS.sibling('failures');
+    const take = { move: { prefix: own.ready }, to: own.takenBy('w'), limit: 1 };
+    beforeTxn(clerk, () => clerk.txn({ success: [take] }));
+    const report = await retryAllJobs(clerk, KEYS, {});
+    expect(report).toMatchObject({ retried: 0, skipped: 1, left: { cleanUp: 1 } });
+  }));
+
+test('retryAll with force retries a job whose clean-up begins just before its commit', () =>
+  withFailure(async ({ clerk, jobs }, failures) => {
+    const own = KEYS.sibling('failures');
+    const take = { move: { prefix: own.ready }, to: own.takenBy('w'), limit: 1 };
+    beforeTxn(clerk, () => clerk.txn({ success: [take] }));
+    expect(await jobs.retryAll({ force: true })).toBe(1);
+    expect(await failures.counts()).toMatchObject(NO_JOBS);
   }));
