@@ -8,6 +8,8 @@ export const QUEUE_LIMITS = {
   givenIdKeepMs: 24 * 60 * 60_000,
   /** Above this share of a quota, such an id gets `keepMs` too. `doctor` has the same bound. */
   givenIdQuotaShareMax: 0.5,
+  /** etcd tells no usage, so there the bound is this size of one queue's ids and results. */
+  givenIdEtcdBytesMax: 128 * 1024 * 1024,
   /** Bytes of a job's data or result as JSON. On etcd, a job and a full `move` share 1.5 MiB. */
   valueBytesMax: 256 * 1024,
   /** Data of this size get a row of their own when their job is delayed. */

@@ -21,6 +21,8 @@ import { accessOf, type Settings, type WorkerContext, write } from './context.ts
 
 /** A busy worker reads the usage of its quotas so often, if its jobs have given ids. */
 const USAGE_PAUSE_MS = 1_000;
+/** The estimate that replaces it on etcd. There, a count costs time for each key. */
+const ESTIMATE = { pauseMs: 30_000, sampledIds: 16, bytesPerId: 600 };
 
 /** The settings among the options of one call of `work`. */
 export interface OwnSettings {
@@ -48,6 +50,7 @@ export class WorkerSettings implements Settings {
   #readRevision = 0;
   /** Null until a job needs the default for given ids. */
   #usage: { readonly atMs: number; readonly hasRoom: Promise<boolean> } | null = null;
+  #usagePauseMs = USAGE_PAUSE_MS;
 
   constructor(context: Context, own: OwnSettings, listener: Listener) {
     this.#context = context;
@@ -92,7 +95,7 @@ export class WorkerSettings implements Settings {
   /** The read of the usage shares the take's message, so that no completion waits for it. */
   beforeTake(): void {
     const { clock } = this.#context;
-    if (this.#usage !== null && clock.nowMs() - this.#usage.atMs >= USAGE_PAUSE_MS)
+    if (this.#usage !== null && clock.nowMs() - this.#usage.atMs >= this.#usagePauseMs)
       void this.#readUsage();
   }
 
@@ -110,11 +113,24 @@ export class WorkerSettings implements Settings {
 
   #readUsage(): Promise<boolean> {
     const { clerk, clock, keys, signal } = this.#context;
+    const shareMax = QUEUE_LIMITS.givenIdQuotaShareMax;
     const hasRoom = usagesOf(clerk, keys.id(''), withoutTimeout(signal)).then((usages) =>
-      usages.every((each) => each.usedBytes <= QUEUE_LIMITS.givenIdQuotaShareMax * each.limitBytes),
+      usages.length === 0
+        ? this.#hasFewIds()
+        : usages.every((each) => each.usedBytes <= shareMax * each.limitBytes),
     );
     this.#usage = { atMs: clock.nowMs(), hasRoom };
     this.#listener.spawn(hasRoom);
     return hasRoom;
+  }
+
+  async #hasFewIds(): Promise<boolean> {
+    this.#usagePauseMs = ESTIMATE.pauseMs;
+    const queue = accessOf(this.#context);
+    const span = { prefix: queue.keys.id('') };
+    const { entries, count } = await queue.range(span, { limit: ESTIMATE.sampledIds });
+    const sampled = entries.reduce((sum, { value }) => sum + Buffer.byteLength(value), 0);
+    const bytesEach = ESTIMATE.bytesPerId + sampled / Math.max(1, entries.length);
+    return count * bytesEach <= QUEUE_LIMITS.givenIdEtcdBytesMax;
   }
 }
