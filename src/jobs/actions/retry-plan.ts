@@ -105,7 +105,7 @@ export class RetryPlan {
     });
   }
 
-  /** Up to 0.9.0, `checkpoint` stored a failure without attempts, once the handler had acted on it. */
+  /** Up to 0.9.0, `checkpoint` stored a failure without attempts, and only a handled one. */
   #isHandled(name: string): boolean {
     const { steps, retries } = this.#rows;
     return (

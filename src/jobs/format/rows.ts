@@ -110,8 +110,10 @@ export interface StoredDecision {
   /** The index of the branch that has won, and the number of all. */
   readonly winner: number;
   readonly branches: number;
-  /** The races that were open when this one began. */
+  /** The races that were open when this one began; 0 if it directly followed a call. */
   readonly depth: number;
+  /** Without `isDirect`: the time of the race. A replay waits so much longer for its winner. */
+  readonly tookMs?: number | undefined;
   /** The handler's last outcome before the end, as `SECTIONS` and name, and its position. */
   readonly after?: string | undefined;
   readonly afterPosition: number;

@@ -13,8 +13,6 @@ import type { Holder, Slot } from './slots.ts';
 const MAY_END_RUN = {
   /** A sleep, an event or children. The run has waited in memory for a while, or it was idle. */
   outcome: true,
-  /** A stored outcome for which the handler has not asked. */
-  replay: true,
   /** An aborted function of an earlier job in its group. */
   predecessor: true,
   /** The short pause before a step's next attempt. The handler must reach its `finally`. */

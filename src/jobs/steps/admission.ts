@@ -3,7 +3,7 @@ import { QUEUE_LIMITS } from '../records/limits.ts';
 import type { Next } from '../run/resumption.ts';
 import type { Call, CheckpointStore } from './checkpoint-store.ts';
 import { IdleRun } from './idle-run.ts';
-import { isWaived, withCheck } from './replay-check.ts';
+import { isWaived, toForce, withCheck } from './replay-check.ts';
 
 /** The place of a step in its handler. */
 export interface StepLocation {
@@ -95,27 +95,23 @@ export class Admission {
     this.#hasAttempted = true;
   }
 
-  noteReplay({ what, scopes }: StepLocation): void {
-    for (const scope of scopes)
-      if (scope.key !== null && !scope.isShared) this.#replayed.set(scope, what);
+  noteReplay(place: StepLocation): void {
+    for (const lock of exclusiveLocksOf(place)) this.#replayed.set(lock, place.what);
   }
 
   /** @throws KvError INVALID_ARGUMENT if a lock around it was free since an earlier step. */
-  noteAttempt({ what, scopes }: StepLocation): void {
+  noteAttempt(place: StepLocation): void {
     this.#hasAttempted = true;
-    for (const scope of scopes) {
-      if (scope.key === null || this.#sections.has(scope)) continue;
-      const earlier = this.#replayed.get(scope);
+    for (const lock of exclusiveLocksOf(place)) {
+      const earlier = this.#replayed.get(lock);
       const check = `lock after ${earlier}`;
-      if (earlier !== undefined && !isWaived(this.#store, check)) {
-        const said = `${scope.what} was free between ${earlier} and ${what}`;
-        const risk = 'so others may have changed what it protects';
-        const advice =
-          'Check that, and retry the job with force. To avoid this, make them one step';
-        throw withCheck(this.#call.context.keys.invalid(`${said}, ${risk}. ${advice}`), check);
-      }
-      this.#sections.add(scope);
+      if (earlier === undefined || isWaived(this.#store, check)) continue;
+      const said = `${lock.what} was free between ${earlier} and ${place.what}`;
+      const risk = 'so others may have changed what it protects';
+      const advice = `${toForce(this.#call, 'go on all the same')}. To avoid this, make them one step`;
+      throw withCheck(this.#call.context.keys.invalid(`${said}, ${risk}. ${advice}`), check);
     }
+    for (const scope of place.scopes) if (scope.key !== null) this.#sections.add(scope);
   }
 
   #mustFinish({ isNested, scopes, possibleLocks }: StepLocation): boolean {
@@ -133,4 +129,10 @@ export class Admission {
         this.#call.restartTimer();
     }
   }
+}
+
+/** The locks that are known to be the handler's, and that keep all others out. */
+function exclusiveLocksOf({ scopes, possibleLocks }: StepLocation): Scope[] {
+  const locks = [...scopes, ...possibleLocks.filter(({ owner }) => owner !== undefined)];
+  return locks.filter(({ key, isShared }) => key !== null && isShared !== true);
 }

@@ -59,14 +59,17 @@ export class CallHistory {
       if (Number(row.position) < position) this.#unobserved.delete(key);
   }
 
+  /** True for the time of work such as a refund, which a `retry` has made needless. */
+  isUndone(atMs: number): boolean {
+    return this.#undone.some(({ fromMs, toMs }) => fromMs <= atMs && atMs <= toMs);
+  }
+
   /** The name of an unobserved call from before this position, which this run has not made. */
   unobservedBefore(position: number): string | null {
     for (const [key, row] of this.#unobserved) {
       // Releases up to 0.5.0 have stored only the call's own place.
       const { seenPosition = (row.position ?? Number.MAX_SAFE_INTEGER) - 1 } = row;
-      const startMs = startOf(row);
-      const isUndone = this.#undone.some((it) => it.fromMs <= startMs && startMs <= it.toMs);
-      if (seenPosition < position && !isUndone) return this.#store.nameOf(key);
+      if (seenPosition < position && !this.isUndone(startOf(row))) return this.#store.nameOf(key);
     }
     return null;
   }

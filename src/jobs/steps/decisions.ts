@@ -15,6 +15,9 @@ export interface OpenRace {
   readonly depth: number;
   /** The outcomes that the handler had got when it began. */
   readonly deliveries: number;
+  /** The handler had just made a call, which a library's race rarely follows. */
+  readonly followsCall: boolean;
+  readonly startedMs: number;
   /** The keys of the branches that are the very promise of a call. */
   readonly calls: string[];
 }
@@ -34,8 +37,11 @@ export interface BranchEnd {
   readonly isEarly: boolean;
 }
 
-/** A branch repeats a stored decision, makes a new one, or lacks an earlier call of this name. */
-type Verdict = 'repeats' | 'decides' | { readonly missing: string };
+/** The call or the winner that must come before a branch, and the time that this has taken. */
+export type Lack = { readonly what: string; readonly tookMs?: number | undefined };
+
+/** A branch repeats a stored decision, makes a new one, or must wait. */
+type Verdict = 'repeats' | 'decides' | Lack;
 
 /** The stored ends of a job's `Promise.race` and `Promise.any`. race-guard.ts has the rules. */
 export class Decisions {
@@ -82,7 +88,9 @@ export class Decisions {
       return !isDirect || (Boolean(outcome) && (Object(outcome).position ?? 0) === afterPosition);
     };
     this.#open = rows.flatMap(([number, row]) =>
-      number > (this.#waived ?? 0) && stands(row) ? row : [],
+      number > (this.#waived ?? 0) && stands(row) && !this.#store.history.isUndone(row.atMs)
+        ? row
+        : [],
     );
   }
 
@@ -90,16 +98,23 @@ export class Decisions {
   judge(end: BranchEnd): Verdict {
     for (const [at, decision] of this.#open.entries()) {
       const relation = this.#compare(end, decision);
-      if (relation === 'contradicts') {
-        const { after } = decision;
-        return { missing: after === undefined ? '' : this.#store.nameOf(this.#store.keyAt(after)) };
-      }
+      if (relation === 'contradicts') return this.#lackOf(decision);
       if (relation === 'unrelated') continue;
       this.#open.splice(at, 1);
       return 'repeats';
     }
     const missing = this.#unobservedBefore(end.isDirect ? end.position : Infinity);
-    return missing === null ? 'decides' : { missing };
+    return missing === null ? 'decides' : { what: JSON.stringify(missing) };
+  }
+
+  /** Call it for the end of a race without steps. In an earlier run, it may have seemed to have some. */
+  noteForeign({ race, index, after }: BranchEnd): void {
+    const place = after === null ? undefined : this.#store.placeOf(after);
+    const at = this.#open.findIndex(
+      (it) =>
+        it.isEarly && it.after === place && it.branches === race.branches && it.winner === index,
+    );
+    if (at >= 0) this.#open.splice(at, 1);
   }
 
   /** The key and the row of a new decision; null if the job has too many. */
@@ -111,7 +126,8 @@ export class Decisions {
       atMs: Date.now(),
       winner: index,
       branches: race.branches,
-      depth: race.depth,
+      depth: race.followsCall ? 0 : race.depth,
+      tookMs: isDirect ? undefined : Date.now() - race.startedMs,
       after: after === null ? undefined : this.#store.placeOf(after),
       afterPosition: position,
       isDirect: isDirect || undefined,
@@ -137,9 +153,23 @@ export class Decisions {
       if (isLater && !end.isImmediate) return 'unrelated';
       return isSameWinner && deliveries !== null ? 'repeats' : 'contradicts';
     }
-    if (!isSameSize || decision.depth !== race.depth) return 'unrelated';
-    if (isSameWinner) return isLater && end.isDirect ? 'unrelated' : 'repeats';
-    return isLater && !end.isImmediate ? 'unrelated' : 'contradicts';
+    // No outcome tells which race it was, and it may have been a library's.
+    const hasOtherForm =
+      race.calls.length <= DECISION_CALLS_MAX &&
+      race.calls.length !== (decision.calls?.length ?? 0);
+    if (!isSameSize || hasOtherForm) return 'unrelated';
+    const isPast = isLater && !end.isImmediate;
+    if (isSameWinner)
+      return isPast && (end.isDirect || !decision.isEarly) ? 'unrelated' : 'repeats';
+    return isPast || decision.depth > race.depth ? 'unrelated' : 'contradicts';
+  }
+
+  #lackOf({ after, tookMs }: StoredDecision): Lack {
+    if (after === undefined) return { what: 'the end of its old winner', tookMs };
+    const key = this.#store.keyAt(after);
+    const name = JSON.stringify(this.#store.nameOf(key));
+    const isReached = this.#store.order.deliveriesAt(key) !== null;
+    return { what: isReached ? `the end of its old winner after ${name}` : name, tookMs };
   }
 
   #unobservedBefore(position: number): string | null {

@@ -37,6 +37,16 @@ const CHOICES = Object.entries<Choice>({
   'a read before its step': behindRead,
   'a read after its step': (run, slow) =>
     Promise.race([ship(run).then((value) => slow().then(() => value)), late(run)]),
+  'a read, against a deadline that throws': (run, slow) =>
+    Promise.race([slow().then(() => ship(run)), late(run).then(down)]).catch(() => 'refund'),
+  'a read in the second of two races': async (run, slow) => {
+    const item = async (name: string, pauseMs: number) => {
+      await run.step(`pause-${name}`, () => wait(pauseMs));
+      const shipping = ship(run, name).then((value) => slow().then(() => value));
+      return await Promise.race([shipping, run.sleep(`late-${name}`, 200).then(() => 'refund')]);
+    };
+    return (await Promise.all([item('a', 0), item('b', 100)]))[1];
+  },
   'a read in Promise.any': (run, slow) =>
     Promise.any([run.step('rail', down), slow().then(() => ship(run)), late(run)]),
   'a read in a nested race': (run, slow) =>
@@ -136,11 +146,61 @@ slow('force gives no new attempts to a failure that the handler has got over', (
   }),
 );
 
-/** As a driver that gives each query a time limit. */
-const query = (ms: number) => Promise.race([wait(ms), wait(HOUR_MS).then(down)]);
+some.each<[string, number, (ms: number) => Promise<unknown>]>([
+  ['returns', 5_000, (ms) => wait(ms, 'late')],
+  ['throws', 5_000, (ms) => wait(ms).then(down)],
+  ['returns', 90_000, (ms) => wait(ms, 'late')],
+])('a timer that %s after %i ms stays the winner against a step', (_, ms, timer) =>
+  withJob(async ({ jobs, work }) => {
+    const acted: unknown[] = [];
+    const choose: Choice = (run) => {
+      const quote = async () => await run.step('quote', () => wait(ms + 500, 'quote'));
+      return Promise.race([quote(), timer(ms)]).catch(() => 'late');
+    };
+    work(acting(choose, acted), QUIET);
+    expect([await jobs.result('a'), acted]).toEqual(['late', ['late']]);
+  }),
+);
+
+test.each([false, true])(
+  'the next attempt may beat a timer whose error was thrown (alert: %s)',
+  (alerts) =>
+    withJob(async ({ work, end }) => {
+      const handler: JobHandler = (_, { step }) =>
+        Promise.race([step('render', () => wait(800, 'pdf')), wait(500).then(down)]).catch(
+          async (error) =>
+            Promise.reject(alerts ? await step('alert', () => 1).then(() => error) : error),
+        );
+      work(handler, { ...QUIET, attempts: 2 });
+      expect(await end()).toBe('pdf');
+    }),
+);
+
+slow('a race in a catch blocks no later one after a retry', () =>
+  withJob(async ({ jobs, work, end }) => {
+    let isDown = true;
+    work(async (_, run) => {
+      await run
+        .step('pack', () => isDown && down())
+        .catch(async (error) => {
+          await Promise.race([ship(run, 'alert').then(), run.waitFor('no').then()]);
+          throw error;
+        });
+      return await Promise.race([run.waitFor('paid').then(), late(run)]);
+    }, QUIET);
+    expect(await end()).toContain('503');
+    isDown = false;
+    await jobs.retry('a', { from: 'pack' });
+    expect(await end()).toBe('refund');
+  }),
+);
+
+/** As a driver that gives each query a time limit. With 0, it has the answer in its cache. */
+const query = (ms: number) => Promise.race([ms > 0 && wait(ms), wait(500).then(down)]);
 
 some.each<[string, (count: number) => number | null]>([
   ['in each run', () => 100],
+  ['with a cache that gets cold', (count) => (count === 1 ? 0 : 20)],
   ['only in the first run', (count) => (count === 1 ? 100 : null)],
   ['only in later runs', (count) => (count === 1 ? null : 100)],
 ])("a library's race %s fails no job, also after a deployment", (_, queryMs) =>
@@ -149,8 +209,8 @@ some.each<[string, (count: number) => number | null]>([
       const ms = queryMs(count);
       await Promise.all([ms !== null && query(ms), ship(run, 'first'), ship(run, 'second')]);
       await run.step(count === 1 ? 'removed' : 'added', () => 1);
-      await run.sleep('night', 500);
-      const winner = await Promise.race([run.waitFor('no'), late(run)]);
+      await run.sleep('night', 500).then(() => query(queryMs(count - 1) ?? 0));
+      const winner = await Promise.race([run.waitFor('no').then(), late(run)]);
       return await run.sleep('survey', 500).then(() => winner);
     }, QUIET);
     expect(await end()).toBe('refund');

@@ -1,10 +1,10 @@
 import { afterPromises, type Timer } from '../../io/index.ts';
 import { deferred } from '../../lib/index.ts';
-import { failedStepsOf } from '../records/step-error.ts';
+import { failedStepsOf, withCauses } from '../records/step-error.ts';
 import type { Call } from './checkpoint-store.ts';
-import type { BranchEnd, OpenRace } from './decisions.ts';
+import type { BranchEnd, Lack, OpenRace } from './decisions.ts';
 import type { RaceKind } from './promise-wrapper.ts';
-import { withCheck } from './replay-check.ts';
+import { DECIDE_AGAIN, toForce, withCheck } from './replay-check.ts';
 import type { Parts } from './runner-parts.ts';
 
 /*
@@ -13,7 +13,8 @@ import type { Parts } from './runner-parts.ts';
  * These races have no names, so a replay finds them by their order and their outcomes.
  *
  * 1. A race that may depend on steps leaves a *decision*: its winner, and the last outcome before
- *    that. The handler begins new work only after it is stored.
+ *    that. The handler begins new work only after it is stored. The win of a timer, or of an error
+ *    that is no step's, is stored only for that work, so that another attempt can do better.
  * 2. A replay repeats the decisions in their order. A branch that contradicts the next one is
  *    *held*, so that the old winner can end first.
  * 3. A call that a run has stored without this guard may have followed any winner. A branch is held
@@ -22,8 +23,6 @@ import type { Parts } from './runner-parts.ts';
  *    It is held for only a second. The run is then *in doubt*: it replays, but begins nothing new
  *    and cannot complete its job, until the contradiction is gone.
  * 5. After a minute of a hold or a doubt, the attempt fails.
- *
- * An error that is no step's passes at once. Like any read outside steps, it may differ in each run.
  */
 
 const PATIENCE_MS = 60_000;
@@ -37,11 +36,16 @@ interface Race extends OpenRace {
   readonly isNamed: boolean;
 }
 
+type Failure = { readonly error: unknown };
+
 interface Held {
   readonly end: BranchEnd & { readonly race: Race };
   /** Lets the branch end. Null once the run has gone on in doubt. */
   pass: (() => void) | null;
-  missing: string;
+  /** Set for an error that is no step's. */
+  readonly failure: Failure | null;
+  /** Null before the first look. */
+  lack: Lack | null;
   timer: Timer | null;
   /** Ends the task that keeps the run in memory. */
   endTask: () => void;
@@ -60,6 +64,10 @@ export class RaceGuard {
   readonly #call: Call;
   readonly #owner: GuardOwner;
   #openRaces = 0;
+  /** The number of outcomes at the handler's last call; null if a race has begun since. */
+  #callAt: number | null = null;
+  /** The decisions that errors outside steps have won, by key. */
+  readonly #errors = new Map<string, unknown>();
   #held: Held[] = [];
   #onCertain: (() => void)[] = [];
   #isClosed = false;
@@ -81,7 +89,10 @@ export class RaceGuard {
   /** The branches that the real function gets in place of these. */
   *watch(kind: RaceKind, branches: Iterable<unknown>, isNamed = false): Generator<unknown> {
     const deliveries = this.#owner.parts()?.store.order.deliveries ?? 0;
-    const start = { branches: 0, depth: this.#openRaces, deliveries, calls: [] };
+    const followsCall = this.#callAt === deliveries;
+    this.#callAt = null;
+    const place = { depth: this.#openRaces, deliveries, followsCall };
+    const start = { ...place, startedMs: Date.now(), branches: 0, calls: [] };
     const race: Race = { ...start, isOver: false, isNew: true, isNamed };
     void afterPromises().then(() => (race.isNew = false));
     let failures = 0;
@@ -92,12 +103,13 @@ export class RaceGuard {
       if (key !== undefined) race.calls.push(key);
       yield new Promise((resolve, reject) => {
         const onError = (error: unknown): void => {
-          if (kind === 'race' && failedStepsOf(error).length > 0)
-            return this.#noteEnd(race, index, () => reject(error));
-          if (kind === 'race' || ++failures === race.branches) this.#close(race);
+          const failure = failedStepsOf(error).length > 0 ? null : { error };
+          if (kind === 'race') return this.#noteEnd(race, index, failure, () => reject(error));
+          if (++failures === race.branches) this.#close(race);
           reject(error);
         };
-        const onValue = (value: unknown): void => this.#noteEnd(race, index, () => resolve(value));
+        const onValue = (value: unknown): void =>
+          this.#noteEnd(race, index, null, () => resolve(value));
         Promise.resolve(branch).then(onValue, onError);
       });
     }
@@ -109,14 +121,32 @@ export class RaceGuard {
     return new Promise((resolve) => this.#onCertain.push(resolve));
   }
 
-  /** Call it after each call of the handler, and in the turn after each outcome. */
+  noteCall(deliveries: number): void {
+    this.#callAt = deliveries;
+    this.lookSoon();
+  }
+
+  /** Call it in the turn after each outcome. */
   lookSoon(): void {
     if (this.isHolding) void this.#call.scheduler.turn().then(() => this.#look(null));
   }
 
   /** The handler has ended, so no held branch matters any more. */
   noteReturn(): void {
-    for (const held of this.#held) if (held.pass !== null) this.#drop(held);
+    for (const held of this.#held) {
+      if (held.pass === null) held.endTask();
+      else this.#drop(held);
+    }
+  }
+
+  /** Call it when the handler has thrown. It opens the races whose errors that passes on. */
+  async reopen(thrown: unknown, { store, failures }: Parts): Promise<void> {
+    const passedOn = withCauses(thrown);
+    const keys = [...this.#errors].flatMap(([key, error]) => (passedOn.includes(error) ? key : []));
+    if (keys.length === 0) return;
+    await failures.forgetRows(keys);
+    const stored = keys.filter((key) => store.rows.has(key));
+    await Promise.all(stored.map((key) => store.write([{ delete: key }])));
   }
 
   close(): void {
@@ -129,26 +159,34 @@ export class RaceGuard {
     return this.#held.some(({ pass }) => pass === null);
   }
 
-  #noteEnd(race: Race, index: number, pass: () => void): void {
+  #noteEnd(race: Race, index: number, failure: Failure | null, pass: () => void): void {
     const parts = this.#owner.parts();
     if (race.isOver || this.#isClosed) return pass();
     const { deliveries = 0, last = null, isDelivering = false } = parts?.store.order ?? {};
     const isEarly = deliveries === race.deliveries;
-    const isOfSteps = !isEarly || race.calls.length > 0 || (race.isNew && deliveries > 0);
-    if (parts === null || !isOfSteps) {
-      this.#close(race);
-      return pass();
-    }
     const outcome = { after: last?.key ?? null, position: last?.position ?? 0 };
     const how = { isDirect: isDelivering && !isEarly, isImmediate: race.isNew, isEarly };
     const end = { race, index, ...outcome, ...how };
-    const held: Held = { end, pass, missing: '', timer: null, endTask() {} };
+    if (parts === null || this.#call.stop.signal.aborted || !this.#mayHaveSteps(end, parts)) {
+      parts?.store.decisions.noteForeign(end);
+      this.#close(race);
+      return pass();
+    }
+    const held: Held = { end, pass, failure, lack: null, timer: null, endTask() {} };
     const later = this.#held.findIndex((other) => other.end.position > end.position);
     this.#held = this.#held.toSpliced(later < 0 ? this.#held.length : later, 0, held);
     if (!parts.store.isLoaded)
       void Promise.allSettled([parts.store.loaded]).then(() => this.lookSoon());
     this.#look(held);
     if (this.#held.includes(held)) this.#hold(held);
+  }
+
+  #mayHaveSteps({ race, isEarly, isImmediate }: BranchEnd, { running, waits }: Parts): boolean {
+    if (!isEarly || race.calls.length > 0 || (isImmediate && race.deliveries > 0)) return true;
+    // A timer may have beaten a step inside the other branch.
+    return (
+      running.size > 0 || waits.hasShortBackoff || this.#held.some((it) => it.end.race === race)
+    );
   }
 
   /** `fresh` has ended in this very turn. */
@@ -162,14 +200,12 @@ export class RaceGuard {
       const { race } = held.end;
       if (!this.#held.includes(held)) continue;
       const verdict = decisions.judge(held.end);
-      if (typeof verdict === 'object') held.missing = verdict.missing;
+      if (typeof verdict === 'object') held.lack = verdict;
       // An earlier outcome of the replay may still end another branch.
       else if (verdict === 'decides' && (held === fresh ? waiting.has(race) : order.isReplaying))
         waiting.add(race);
       else {
-        const row = verdict === 'decides' && !race.isNamed ? decisions.rowFor(held.end) : null;
-        if (row !== null)
-          this.#owner.busy(parts.failures.writeRow(...row)).catch(this.#call.interrupt);
+        if (verdict === 'decides' && !race.isNamed) this.#store(held, parts);
         this.#drop(held);
         this.#close(race);
         held.pass?.();
@@ -179,13 +215,21 @@ export class RaceGuard {
     if (!this.#isInDoubt) for (const resolve of this.#onCertain.splice(0)) resolve();
   }
 
+  #store({ end, failure }: Held, { store, failures }: Parts): void {
+    const [key, row] = store.decisions.rowFor(end) ?? [];
+    if (key === undefined || row === undefined) return;
+    failures.noteRow(key, row);
+    if (failure !== null) this.#errors.set(key, failure.error);
+    else if (!end.isEarly) this.#owner.busy(failures.writeDecisions()).catch(this.#call.interrupt);
+  }
+
   #hold(held: Held): void {
     const { clock } = this.#call.context;
     const { promise, resolve } = deferred<void>();
     held.endTask = resolve;
     void this.#owner.busy(promise);
     const awaitEnd = (): void => {
-      held.timer = clock.setTimer(PATIENCE_MS, () => this.#giveUp(held));
+      held.timer = clock.setTimer(PATIENCE_MS + (held.lack?.tookMs ?? 0), () => this.#giveUp(held));
     };
     if (held.end.isDirect) return awaitEnd();
     held.timer = clock.setTimer(INDIRECT_HOLD_MS, () => {
@@ -213,13 +257,11 @@ export class RaceGuard {
     held.endTask();
   }
 
-  #giveUp({ missing }: Held): void {
-    const call = missing === '' ? 'its old winner' : JSON.stringify(missing);
-    const said = `a Promise.race could get another winner than before, because the handler has not reached ${call} for a minute`;
-    const advice =
-      'Mend the slow await or bring the changed step back, and retry the job. ' +
-      'A retry with force decides the race again';
-    const check = this.#owner.parts()?.store.decisions.check ?? '';
-    this.#call.interrupt(withCheck(new Error(`${said}. ${advice}`), check));
+  #giveUp({ lack }: Held): void {
+    const said = 'a Promise.race could get another winner than before';
+    const why = `because the handler has not reached ${lack?.what} for a minute`;
+    const advice = 'Mend the slow await or bring the changed step back, and retry the job';
+    const error = new Error(`${said}, ${why}. ${advice}. ${toForce(this.#call, DECIDE_AGAIN)}`);
+    this.#call.interrupt(withCheck(error, this.#owner.parts()?.store.decisions.check ?? ''));
   }
 }

@@ -19,7 +19,9 @@ test('a race whose winner is renamed fails before it acts, and only force decide
       await run.sleep('night', 500);
     }, QUIET);
     await jobs.send('a', 'sent');
-    expect(await end()).toMatch(/race "shipping" was won by "sent", .* gone.* retry with force/);
+    expect(await end()).toMatch(
+      /race "shipping" was won by "sent", .* gone.* retry job "a" with force/,
+    );
     expect(effects).toEqual(['race', 'sent']);
     await jobs.retry('a', { force: true }).then(() => end());
     expect(effects).toEqual(['race', 'sent', 'race', 'late']);
@@ -29,6 +31,14 @@ type Hold = (clerk: Clerk, work: () => Promise<unknown>) => Promise<unknown>;
 
 some.each<[string, boolean, Hold]>([
   ['a lock', true, (clerk, work) => withLock(clerk, 'account', work)],
+  [
+    "a helper's lock",
+    true,
+    async (clerk, work) => {
+      const lock = await wait(1).then(() => clerk.lock('account'));
+      return await work().finally(() => lock.release());
+    },
+  ],
   ['a permit of many', false, (clerk, work) => semaphore(clerk, 'api', work, { permits: 3 })],
 ])('if %s was free between two steps, the job fails: %s', (_, fails, hold) =>
   withJob(async ({ clerk, jobs, work, end }) => {

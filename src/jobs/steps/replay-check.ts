@@ -1,9 +1,16 @@
-import type { CheckpointStore } from './checkpoint-store.ts';
+import type { Call, CheckpointStore } from './checkpoint-store.ts';
 
 /*
  * A replay that would act on something else than an earlier run did fails instead. Its error names
  * the check in the field `replayCheck`. A `retry` with `force` stores a waiver of that name.
  */
+
+export const DECIDE_AGAIN = 'decide the race again';
+
+/** The advice names the job, because a child's error also fails its parent. */
+export function toForce({ taken }: Call, aim: string): string {
+  return `To ${aim}, retry job ${JSON.stringify(taken.job.id)} with force`;
+}
 
 /** Marks the error of a check. */
 export function withCheck<E extends Error>(error: E, replayCheck: string): E {

@@ -1,11 +1,13 @@
 import type { StoredCall, StoredDecision, StoredRace } from '../format/index.ts';
 import type { CheckpointStore } from './checkpoint-store.ts';
 
+type Row = StoredCall | StoredRace | StoredDecision;
+
 /** The failures and the winners that one call of a handler has seen. New work counts as acting on them. */
 export class SeenFailures {
   readonly #store: CheckpointStore;
   /** The rows that record the handler's reaction, by key. */
-  readonly #unwritten = new Map<string, StoredCall | StoredRace>();
+  readonly #unwritten = new Map<string, Row>();
   #written: Promise<unknown> = Promise.resolve();
 
   constructor(store: CheckpointStore) {
@@ -20,15 +22,14 @@ export class SeenFailures {
   }
 
   /** The row is stored only if the handler begins new work. */
-  noteRow(key: string, row: StoredRace): void {
+  noteRow(key: string, row: Row): void {
     this.#unwritten.set(key, row);
   }
 
-  /** Stores the row now. New work waits for it. */
-  writeRow(key: string, row: StoredDecision): Promise<void> {
-    const write = this.#store.put({ [key]: row });
-    this.#written = Promise.all([this.#written, write]);
-    return this.#written.then(() => {});
+  /** Stores the decisions of `Promise.race` now. New work waits for them. */
+  async writeDecisions(): Promise<void> {
+    const prefix = this.#store.guardKeyOf('decision', '');
+    await this.#write([...this.#unwritten].filter(([key]) => key.startsWith(prefix)));
   }
 
   /** Resolves when those of the rows are stored that were already on their way. */
@@ -44,8 +45,12 @@ export class SeenFailures {
 
   /** Await this before new work begins. */
   markHandled(): Promise<unknown> {
-    const writes = Array.from(this.#unwritten, ([key, row]) => this.#store.put({ [key]: row }));
-    this.#unwritten.clear();
+    return this.#write([...this.#unwritten]);
+  }
+
+  #write(rows: readonly [string, Row][]): Promise<unknown> {
+    const writes = rows.map(([key, row]) => this.#store.put({ [key]: row }));
+    for (const [key] of rows) this.#unwritten.delete(key);
     if (writes.length > 0) this.#written = Promise.all([this.#written, ...writes]);
     return this.#written;
   }

@@ -123,7 +123,8 @@ export class StepRunner {
     } catch (error) {
       this.#noteReturn({ error });
       if (this.#parts === null || this.#isClosed) throw error;
-      await this.#parts.races.reopen(error);
+      const { races, guard } = this.#parts;
+      await Promise.all([races.reopen(error), guard.reopen(error, this.#parts)]);
       throw error;
     } finally {
       while (this.#running > 0 || (this.#isUnwinding && this.#parts?.waits.hasShortBackoff)) {
@@ -352,7 +353,7 @@ export class StepRunner {
     const parts = this.#madeParts();
     const { store, admission } = parts;
     if (parts.used.size === 0) this.#call.observation.noteSteps(this.#call.taken.job);
-    parts.guard.lookSoon();
+    parts.guard.noteCall(store.order.deliveries);
     const key = store.keyOf(section, name);
     const outer = around.scopes.findLast((scope) => scope instanceof StepScope) ?? null;
     claimName(this.#keys, parts, { kind, name, what, key, outer });

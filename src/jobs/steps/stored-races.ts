@@ -5,7 +5,7 @@ import type { Call, CheckpointStore } from './checkpoint-store.ts';
 import { byArrival } from './events.ts';
 import type { Outcome, StartedRace } from './race-branches.ts';
 import type { RaceGuard } from './race-guard.ts';
-import { isWaived, withCheck } from './replay-check.ts';
+import { DECIDE_AGAIN, isWaived, toForce, withCheck } from './replay-check.ts';
 import type { SeenFailures } from './seen-failures.ts';
 import type { Waits } from './waits.ts';
 
@@ -219,7 +219,7 @@ export class Races {
     const check = `${what} without ${JSON.stringify(winner)}`;
     if (isWaived(this.#store, check)) return;
     const said = `${what} was won by ${JSON.stringify(winner)}, but that branch is gone`;
-    const advice = 'Bring it back, and retry the job. A retry with force decides the race again';
+    const advice = `Bring it back, and retry the job. ${toForce(this.#call, DECIDE_AGAIN)}`;
     throw withCheck(this.#call.context.keys.invalid(`${said}. ${advice}`), check);
   }
 }

@@ -1,7 +1,7 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { slow, some } from '../../io/testing/tiers.ts';
-import { type JobHandler, queue } from '../../recipes/index.ts';
+import { slow } from '../../io/testing/tiers.ts';
+import type { JobHandler } from '../../recipes/index.ts';
 import { collectWarnings, down, HOUR_MS, withQueue } from '../testing/job-scene.ts';
 
 /* Jobs that cannot begin yet. test/recipes/generated-jobs/pairs combines these features. */
@@ -123,28 +123,6 @@ test.each([
     const lateMs = Number(await end()) - Math.min(ms, 5_000);
     expect(lateMs).toBeGreaterThan(0);
     expect(lateMs).toBeLessThan(2_500);
-  }),
-);
-
-some.each([
-  ['a ready job waits', 2, {}, {}, true],
-  ["a tenant's job waits", 2, { concurrency: 5 }, { group: 't', groupConcurrency: 1 }, true],
-  ['the global limit is reached', 2, { concurrency: 5, globalConcurrency: 1 }, {}, true],
-  ['no job waits', 1, {}, {}, false],
-  ['the option is false', 2, { freeSlotInBackoff: false }, {}, false],
-])("the warning about a step's pauses fits if %s", (name, count, options, own, warns) =>
-  withQueue(async ({ clerk, work }) => {
-    const jobs = queue(clerk, name);
-    await Promise.all(upTo(count).map(() => jobs.add(1, own)));
-    await wait(
-      5_000,
-      work(
-        (_, { step }) => step('call', down),
-        { ...QUIET, ...options, backoffMsMax: 1_000 },
-        jobs,
-      ),
-    );
-    expect(warnings().includes('freeSlotInBackoff')).toBe(warns);
   }),
 );
 

@@ -119,18 +119,6 @@ export const WAYS: Record<string, Way> = {
     ...IN_BACKOFF,
   },
 
-  'a gap of the replay': {
-    async wait(job, { step, sleep: pause }, { released }) {
-      const first = (job.run === 1 ? sleep(0) : released).then(() => step('first', () => 0));
-      await Promise.all([first, step('second', () => sleep(50))]);
-      // A call right after both steps would show that they had no race, and end the gap.
-      if (job.run === 1) await sleep(100);
-      await pause('replay', 1_000);
-    },
-    enter: () => sleep(5_000),
-    skipsTop: true,
-  },
-
   'a stop': {
     wait: (job, { step }) => step('slow', () => sleep(job.run === 1 ? 2_000 : 0)),
     enter: ({ stop }) => sleep(1_000).then(stop),

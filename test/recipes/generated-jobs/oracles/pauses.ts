@@ -4,8 +4,8 @@ import { type Evidence, type Finding, partOf, readyTimesOf, startsOf } from './o
 
 /* A pause keeps no ready job waiting, and each attempt counts for the rate. */
 
-/** "Each later run waits about a second" for the steps that a release has removed. */
-const REPLAY_MS_MAX = 2_000;
+/** A run waits at most three seconds for the steps that a release has removed. */
+const REPLAY_MS_MAX = 3_200;
 /** "Such an `await` counts for `concurrency` for only 250 ms." */
 const BRANCH_WAIT_MS = 250;
 
