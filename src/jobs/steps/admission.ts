@@ -108,7 +108,7 @@ export class Admission {
       if (earlier === undefined || isWaived(this.#store, check)) continue;
       const said = `${lock.what} was free between ${earlier} and ${place.what}`;
       const risk = 'so others may have changed what it protects';
-      const advice = `${toForce(this.#call, 'go on all the same')}. To avoid this, make them one step`;
+      const advice = `Make them one step. ${toForce(this.#call, 'go on all the same')}`;
       throw withCheck(this.#call.context.keys.invalid(`${said}, ${risk}. ${advice}`), check);
     }
     for (const scope of place.scopes) if (scope.key !== null) this.#sections.add(scope);

@@ -107,7 +107,7 @@ export class Decisions {
     return missing === null ? 'decides' : { what: JSON.stringify(missing) };
   }
 
-  /** Call it for the end of a race without steps. In an earlier run, it may have seemed to have some. */
+  /** Call it for the end of a race without steps, which an earlier run may have stored. */
   noteForeign({ race, index, after }: BranchEnd): void {
     const place = after === null ? undefined : this.#store.placeOf(after);
     const at = this.#open.findIndex(

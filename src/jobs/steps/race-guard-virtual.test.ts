@@ -167,7 +167,7 @@ test.each([false, true])(
   (alerts) =>
     withJob(async ({ work, end }) => {
       const handler: JobHandler = (_, { step }) =>
-        Promise.race([step('render', () => wait(800, 'pdf')), wait(500).then(down)]).catch(
+        Promise.race([step('render', () => wait(8_000, 'pdf')), wait(5_000).then(down)]).catch(
           async (error) =>
             Promise.reject(alerts ? await step('alert', () => 1).then(() => error) : error),
         );

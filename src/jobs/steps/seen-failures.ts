@@ -3,7 +3,7 @@ import type { CheckpointStore } from './checkpoint-store.ts';
 
 type Row = StoredCall | StoredRace | StoredDecision;
 
-/** The failures and the winners that one call of a handler has seen. New work counts as acting on them. */
+/** The failures and winners that one call of a handler has seen. New work acts on them. */
 export class SeenFailures {
   readonly #store: CheckpointStore;
   /** The rows that record the handler's reaction, by key. */

@@ -143,7 +143,8 @@ async function callWork(step: OpenStep, tx: HandlerTx): Promise<unknown> {
   const { timeoutMs } = step.options;
   const { signal } = call.stop;
   const attempt = (store.row('retries', name)?.attempts ?? 0) + 1;
-  const key = `${orderOf(call.taken.entry.key)}:${name.replace(NO_HEADER_TEXT, encodeURIComponent)}`;
+  const safeName = name.replace(NO_HEADER_TEXT, encodeURIComponent);
+  const key = `${orderOf(call.taken.entry.key)}:${safeName}`;
   const given = { tx: tx.shown, key, attempt };
   const scope = new StepScope(step, tx);
   const work = async (run: StepRun): Promise<unknown> => {

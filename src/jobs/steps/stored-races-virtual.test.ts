@@ -71,7 +71,7 @@ test('of the steps that have ended before their race, the earliest wins', () =>
     expect([await end(), warnings()]).toEqual(['early', '']);
   }));
 
-test('if a race cannot know which of its ended branches came first, the first listed one wins', () =>
+test('among ended branches in an unknown order, the first listed one wins', () =>
   withJob(async ({ work, end }) => {
     work(async (_, run) => {
       const branches = { a: run.step('a', () => 1).then(String), b: run.step('b', () => 2) };

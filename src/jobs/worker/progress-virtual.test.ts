@@ -139,7 +139,7 @@ some.each<[string, (inner: JobHandler) => JobHandler]>([
     };
     work(wrap(handler), QUIET);
     await end();
-    expect(await reportsOf(clerk)).toEqual([1, 2, 1, 2]);
+    expect(await reportsOf(clerk)).toEqual([1, 2]);
   }),
 );
 
@@ -154,7 +154,7 @@ slow('a replay warns of a report that is too large, as the first run does', () =
   }),
 );
 
-test('after a failure, a plain handler reports its work again, and a later replay does not', () =>
+test('after a failure, the replay of a plain handler does not report its work again', () =>
   withJob(async ({ clerk, work, end }) => {
     work(async ({ run }, { progress, step, sleep }) => {
       for (const n of [1, 2]) await progress(n);
@@ -163,7 +163,7 @@ test('after a failure, a plain handler reports its work again, and a later repla
       await sleep('night', 500);
     }, QUIET);
     await end();
-    expect(await reportsOf(clerk)).toEqual([1, 2, 1, 2]);
+    expect(await reportsOf(clerk)).toEqual([1, 2]);
   }));
 
 test.each([
