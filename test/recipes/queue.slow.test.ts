@@ -49,7 +49,7 @@ test('an idle worker writes nothing, and a long job outlives an idle session', a
   };
   const handler = vi.fn(idle);
   start(queue(clerk, 'q'), handler, { concurrency: 5 });
-  await expect.poll(() => watch.mock.calls.length, PATIENCE).toBe(7);
+  await expect.poll(() => watch.mock.calls.length, PATIENCE).toBe(8);
   const counts = () => [...calls, watch].map(({ mock }) => mock.calls.length);
   const before = counts();
   await idle();
@@ -186,10 +186,12 @@ test('this build writes format 1', async () => {
     .replace(/taken\/[0-9a-f]{15}(?=\/)/, 'taken/fedcba987654321')
     // These optional fields are younger than the fixture. format-1-replay.json has them.
     .replace(/,\s+"seenPosition": \d+,\s+"isObserved": true/g, '')
-    // The time of an error is younger than all fixtures.
-    .replace(/,\s+"errorMs": \d+/g, '')
+    // The time of an error and the given options are younger than all fixtures.
+    .replace(/,\s+("errorMs": \d+|"given": \[\s+"id"\s+\])/g, '')
     .replace(/\d{13}(?=[,/\n])(?<=[ /]0{0,2}\d{13})/g, '1700000000000');
-  await expect(`${text}\n`).toMatchFileSnapshot(WITH_STEPS);
+  // Only nested steps get this field, but readers still find it in others.
+  const fixture = readFileSync(new URL(WITH_STEPS, import.meta.url), 'utf8');
+  expect(`${text}\n`).toBe(fixture.replace(/\s+"isOptional": true,/g, ''));
 });
 
 test.each([

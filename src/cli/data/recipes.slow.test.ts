@@ -76,8 +76,11 @@ test('undo and import bring back steps, data and a pause, but no cancelled job',
   const { revision } = await clerk.put('k', '');
   await jobs.cancel('cancelled');
   await clerk.delete({ prefix: 'queue/pay/cancelled/' });
+  // The marks of suspensions belong to the worker, and the next one deletes them.
   const stored = async (from: Clerk) =>
-    (await from.range({ prefix: 'queue/' })).entries.map(({ key, value }) => [key, value]);
+    (await from.range({ prefix: 'queue/' })).entries
+      .filter(({ key }) => !key.includes('/control/suspended/'))
+      .map(({ key, value }) => [key, value]);
   const before = await stored(clerk);
   expect(before).toHaveLength(6);
   for (const [deleted, undone] of [
