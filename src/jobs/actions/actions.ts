@@ -390,11 +390,8 @@ export async function refusalByOthers(
   if (cleanUp?.hasBegun) {
     const { what } = cleanUp.queue.keys;
     const said = `has a job in ${what} that has begun to handle its failure`;
-    const job = `the job ${JSON.stringify(cleanUp.place.job.id)}`;
-    const advice =
-      cleanUp.state === 'failed'
-        ? `retry or discard ${job}, which has failed there`
-        : `let ${job} finish there`;
+    const verb = cleanUp.state === 'failed' ? 'retry or discard' : 'wait for';
+    const advice = `${verb} the job ${JSON.stringify(cleanUp.place.job.id)} there`;
     return { reason: 'cleanUp', said: `${said}: ${advice}, or remove it by a retry with force` };
   }
   if (failure.parent === undefined) return null;

@@ -169,6 +169,7 @@ slow('separate data are stored as in the fixture', async () => {
       // These optional fields are younger than the fixture. format-1-replay.json has them.
       .replace(/,\s+"seenPosition": 0,\s+"isObserved": true/, '')
       .replace(/,\s+"suspendedBy": "[^"]*"/, '')
+      .replace(/,\s+"given": \[\s+"id"\s+\]/, '')
       .replace(/é+/, 'large');
   });
   await expect(`${stored}\n`).toMatchFileSnapshot(FIXTURE);
