@@ -1,6 +1,7 @@
 import { type Clock, onAbort } from '../io/index.ts';
 import { deferred } from '../lib/index.ts';
-import { grouped, ReplicaError, type ReplicaErrorCode } from './error.ts';
+import { grouped } from '../options/index.ts';
+import { ReplicaError, type ReplicaErrorCode } from './error.ts';
 import { EMBED_DEFAULTS, EMBED_LIMITS } from './limits.ts';
 import { checkCallOptions } from './options.ts';
 import type { ReplicaCallOptions } from './types.ts';

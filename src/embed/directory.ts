@@ -6,6 +6,7 @@ import {
   askTerms,
   baseOf,
   type Closers,
+  confOfVoters,
   type DirectoryFacts,
   divergedText,
   EMPTY_DIRECTORY,
@@ -23,6 +24,7 @@ import {
   type StartPlan,
   unfinishedText,
   type Verdict,
+  voterIdsOf,
 } from '../member/index.ts';
 import {
   type StateMachine,
@@ -45,7 +47,7 @@ import { type Beginning, begin, PLAIN } from './join.ts';
 import { type Config, refusal } from './options.ts';
 import { decodeOwner, encodeOwner, type Owner } from './owner.ts';
 import { askOptionsOf } from './peers.ts';
-import { clusterIdOf, firstConfOf, type MemberIdentity, type MemberList } from './place.ts';
+import { clusterIdOf, type MemberIdentity, type MemberList } from './place.ts';
 import { lookAround, type Seeker } from './seek.ts';
 import type { SessionMachine } from './sessions.ts';
 
@@ -210,7 +212,7 @@ async function rejoin(
       state,
       salvage,
       verdict: verdictOf(seeker.machine, { place, state, life }, salvage.outline),
-      confState: firstConfOf(place),
+      confState: confOfVoters(place.firstVoters),
       voterCount: asking.others.length + 1,
       ask: (decide) => askTerms({ ...asking, signal, isNew: false }, decide),
     });
@@ -232,7 +234,7 @@ async function openLog(
   state: StateMachine,
 ): Promise<Wal> {
   const logPlace = logPlaceOf(config, place);
-  const confState = firstConfOf(place);
+  const confState = confOfVoters(place.firstVoters);
   const base = baseOf(state.durable);
   if (floorTerm !== null) {
     await replaceWal(logPlace, freshLog(confState, { floorTerm, state: base }));
@@ -255,7 +257,6 @@ function verdictOf(
   }: { place: MemberIdentity; state: StateMachine; life: string | null },
   log: LogOutline,
 ): Verdict {
-  const voters = place.members.flatMap(({ memberId, role }) => (role === 'voter' ? memberId : []));
   // The owner does not record its build. Only those before 0.4.0 leave a log without its terms.
   const source = log.savedTermStarts.length === 0 ? 'olderBuild' : 'stored';
   return judgeParts({
@@ -267,7 +268,7 @@ function verdictOf(
     log,
     list: {
       memberId: place.memberId,
-      voters,
+      voters: voterIdsOf(place.members),
       source,
       life: listed === null ? undefined : utf8Bytes(listed),
     },

@@ -46,8 +46,6 @@ export function quoted(name: string): string {
   });
 }
 
-export { grouped } from '../options/index.ts';
-
 /** The first line of anything that was thrown. */
 export function reasonOf(cause: unknown): string {
   return (

@@ -5,6 +5,7 @@ import {
   type Awaited,
   type ChangeRules,
   type CoreParts,
+  confOfVoters,
   isAnyHost,
   MemberCore,
   MemberRemovedError,
@@ -16,7 +17,7 @@ import { quoted, ReplicaError } from './error.ts';
 import { EMBED_LIMITS } from './limits.ts';
 import type { Config } from './options.ts';
 import { lineageOf } from './peers.ts';
-import { firstConfOf, type MemberList, namesOf, peerOf, urlOf } from './place.ts';
+import { type MemberList, namesOf, peerOf, urlOf } from './place.ts';
 import { decodeQuestion, encodeListAnswer, type Outcome, type Question } from './questions.ts';
 import { Relay } from './relay.ts';
 import type { SessionMachine } from './sessions.ts';
@@ -81,7 +82,7 @@ export class Membership {
     return new MemberCore({
       config: {
         ...place,
-        confState: firstConfOf(place),
+        confState: confOfVoters(place.firstVoters),
         timing: config.timing,
         peerOf: (member) => peerOf(member, config.members),
         listenPeers: [{ ...config.listen, tls: config.hasTls }],

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import type { KnownMembers, MemberRecord } from '../api/index.ts';
 import type { Address } from '../io/index.ts';
 import { formatUrl, parseUrl } from '../member/index.ts';
-import type { ConfState, MemberId } from '../raft/index.ts';
+import type { MemberId } from '../raft/index.ts';
 import type { Peer } from '../transport/index.ts';
 
 /** A name of the option `members`, with its address. */
@@ -50,11 +50,6 @@ export function clusterIdOf(names: readonly string[]): bigint {
 
 export function founderIdOf(name: string): MemberId {
   return idOf(`member ${name}`);
-}
-
-/** The configuration at the start of the log. */
-export function firstConfOf({ firstVoters: voters }: MemberIdentity): ConfState {
-  return { voters, outgoingVoters: [], learners: [], learnersNext: [], autoLeave: false };
 }
 
 /** Records have URLs, as in the store. The option `tls` decides about TLS, not their scheme. */

@@ -1,14 +1,13 @@
 import { promisify } from 'node:util';
 import { silentLog } from '../io/index.ts';
 import { deferred } from '../lib/index.ts';
-import { baseOf, type MemberCore, type RescueParts } from '../member/index.ts';
+import { baseOf, confOfVoters, type MemberCore, type RescueParts } from '../member/index.ts';
 import { type Replica, stateFile } from '../replica/index.ts';
 import { openWal, replaceWal } from '../wal/index.ts';
 import { type Directory, logPlaceOf, replacingAdvice } from './directory.ts';
 import { withoutAdvice } from './guarded-machine.ts';
 import type { Config } from './options.ts';
 import { encodeOwner } from './owner.ts';
-import { firstConfOf } from './place.ts';
 
 /** An embedded member saves its state as a new data directory. */
 export function rescueOf(config: Config, directory: Directory, core: MemberCore): RescueParts {
@@ -42,7 +41,7 @@ async function save(config: Config, directory: Directory, replica: Replica): Pro
   const { lastIndex } = replica.status();
   const entries = replica.entries({ from: index + 1, to: lastIndex, bytesMax: Infinity });
   const logPlace = logPlaceOf({ ...config, log: silentLog }, place);
-  const start = { confState: firstConfOf(place), base: baseOf(position) };
+  const start = { confState: confOfVoters(place.firstVoters), base: baseOf(position) };
   // A snapshot that was being installed has replaced the entries, so the member has lost them.
   const isWhole = index + entries.length === lastIndex;
   const rejoinFloorTerm = isWhole ? (directory.wal.floorTerm?.() ?? null) : replica.term;

@@ -1,5 +1,6 @@
 import { concatBytes, DecodeError, isBytes, jsonLossOf } from '../lib/index.ts';
-import { grouped, quoted, ReplicaError, reasonOf } from './error.ts';
+import { grouped } from '../options/index.ts';
+import { quoted, ReplicaError, reasonOf } from './error.ts';
 import { EMBED_LIMITS } from './limits.ts';
 import { applyMarks, marksOf } from './marks.ts';
 

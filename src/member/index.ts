@@ -21,7 +21,14 @@ export { Closers } from './closers.ts';
 export { ConfigError } from './config-error.ts';
 export { type CoreConfig, type CoreParts, MemberCore } from './core.ts';
 export { askLinks, openPeerLinks } from './links.ts';
-export { type ConfiguredMember, type Membership, problemOfName, VOTERS_MAX } from './membership.ts';
+export {
+  type ConfiguredMember,
+  confOfVoters,
+  type Membership,
+  problemOfName,
+  VOTERS_MAX,
+  voterIdsOf,
+} from './membership.ts';
 export {
   dialableUrls,
   IPV4_LOOPBACK,
@@ -79,7 +86,7 @@ export {
   type Verdict,
 } from './start/directory-parts.ts';
 export { divergedText, type MarkerLocation } from './start/divergence-marker.ts';
-export { floorOf, hasHistory, majorityOf } from './start/floor.ts';
+export { floorOf, hasHistory } from './start/floor.ts';
 export { askFloorOfFounder, baseOf, freshLog } from './start/lost-log.ts';
 export { rejoinOlderCopy } from './start/older-copy.ts';
 export {

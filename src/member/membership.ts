@@ -1,5 +1,5 @@
 import type { MemberRole } from '../api/index.ts';
-import type { MemberId } from '../raft/index.ts';
+import type { ConfState, MemberId } from '../raft/index.ts';
 
 /** Founders, or voters and the learners that will vote. */
 export const VOTERS_MAX = 9;
@@ -27,6 +27,18 @@ export interface Membership {
    * records, and flags no longer affect them.
    */
   readonly firstVoters?: readonly MemberId[];
+}
+
+/** The ids of the members that have a vote. */
+export function voterIdsOf(
+  members: readonly Pick<ConfiguredMember, 'memberId' | 'role'>[],
+): MemberId[] {
+  return members.flatMap(({ memberId, role = 'voter' }) => (role === 'voter' ? memberId : []));
+}
+
+/** The configuration at the start of a log. */
+export function confOfVoters(voters: readonly MemberId[]): ConfState {
+  return { voters, outgoingVoters: [], learners: [], learnersNext: [], autoLeave: false };
 }
 
 /** Null for a name that a member can have. */

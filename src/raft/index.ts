@@ -29,6 +29,7 @@ export { HistoryError, type HistoryFinding } from './history.ts';
 export type * from './message.ts';
 export { RAFT_LIMITS, type RaftLimits, type RaftOptions } from './options.ts';
 export { Progress } from './progress.ts';
+export { majorityOf } from './quorum.ts';
 export { type MemberProgress, Raft } from './raft.ts';
 export type * from './ready.ts';
 export type { ProposeRefusal } from './replication.ts';

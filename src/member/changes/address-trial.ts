@@ -1,7 +1,7 @@
 import { advise } from '../../advice/index.ts';
 import type { MemberRecord } from '../../api/index.ts';
 import type { ClusterState, Members } from '../../kv/index.ts';
-import type { MemberId } from '../../raft/index.ts';
+import { type MemberId, majorityOf } from '../../raft/index.ts';
 import type { Peer, Transport } from '../../transport/index.ts';
 import type { ConfiguredMember } from '../membership.ts';
 import { isAnyHost } from '../own-address.ts';
@@ -68,7 +68,7 @@ export function mustTry(moved: MemberRecord, { members }: Members, leader: Leade
   const others = voters
     .map(({ memberId }) => memberId)
     .filter((id) => id !== moved.memberId && (id === self || trial.isDialled(id)));
-  const isQuorum = (count: number): boolean => count * 2 > voters.length;
+  const isQuorum = (count: number): boolean => count >= majorityOf(voters.length);
   if (isQuorum(others.length)) return false;
   if (voters.length === 2 || !isQuorum(others.length + 1)) return true;
   // The quorum needs it only while other voters are down. Its own calls may bridge that time.

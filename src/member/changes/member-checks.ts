@@ -5,9 +5,8 @@ import {
   type MemberRequest,
 } from '../../api/index.ts';
 import type { Members } from '../../kv/index.ts';
-import type { MemberId } from '../../raft/index.ts';
+import { type MemberId, majorityOf } from '../../raft/index.ts';
 import { problemOfName, VOTERS_MAX } from '../membership.ts';
-import { majorityOf } from '../start/floor.ts';
 import { isPeerUrl } from '../url.ts';
 
 /* Decides whether a membership change is allowed now. The checks run in etcd's order. */

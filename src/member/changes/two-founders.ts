@@ -1,5 +1,6 @@
 import type { Members } from '../../kv/index.ts';
 import { type ConfChange, type ConfState, type MemberId, votersOf } from '../../raft/index.ts';
+import { voterIdsOf } from '../membership.ts';
 
 /*
  * One of two founders starts with an empty directory without asking for terms, because no leader
@@ -18,7 +19,7 @@ export function withBothFounders(
 ): ConfChange {
   if (change.type !== 'simple') return change;
   const { action, memberId } = change.change;
-  const before = members.flatMap((each) => (each.role === 'voter' ? each.memberId : []));
+  const before = voterIdsOf(members);
   const others = before.filter((id) => id !== memberId);
   const after = action === 'addVoter' ? [...others, memberId] : others;
   if (isPair(before, firstVoters) === isPair(after, firstVoters)) return change;

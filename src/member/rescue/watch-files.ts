@@ -1,6 +1,7 @@
 import type { Io } from '../../io/index.ts';
 import { MemberRemovedError } from '../changes/removed.ts';
 import type { MemberCore } from '../core.ts';
+import { voterIdsOf } from '../membership.ts';
 import type { Shutdown } from '../shutdown.ts';
 import { FileWatch, type FileWatchParts } from './file-watch.ts';
 import { type SavedFile, saveSomewhere } from './rescue-place.ts';
@@ -41,8 +42,8 @@ export function watchFiles(parts: RescueParts, shutdown: Shutdown): Promise<File
 /** Every member saves, because the same clean-up job may run on all machines. */
 async function rescue({ io, dataDir, core, save, adviceOf }: RescueParts): Promise<string> {
   core.replica.halt();
-  const voters = core.roster.members.filter(({ role }) => role === 'voter');
-  const kind = voters.every(({ memberId }) => memberId === core.memberId) ? 'rescued' : 'spare';
+  const isSole = voterIdsOf(core.roster.members).every((id) => id === core.memberId);
+  const kind = isSole ? 'rescued' : 'spare';
   const index = core.replica.status().applied;
   const path = await saveSomewhere(io, { dataDir, kind, index }, save);
   return `Its state is saved in '${path}': ${adviceOf({ kind, path })}`;

@@ -1,7 +1,7 @@
 import { advise } from '../../advice/index.ts';
 import type { KnownMembers, MemberRecord } from '../../api/index.ts';
 import type { MemberId } from '../../raft/index.ts';
-import type { Membership } from '../membership.ts';
+import { type Membership, voterIdsOf } from '../membership.ts';
 import { isSameUrl } from '../url.ts';
 
 /* Decides how a member with an empty directory starts (decision 0015). */
@@ -180,9 +180,7 @@ function isUnchanged(founding: Listed, now: Listed): boolean {
 }
 
 function votersOf({ members }: Listed): string[] {
-  return members
-    .flatMap(({ role = 'voter', memberId }) => (role === 'voter' ? `${memberId}` : []))
-    .sort();
+  return voterIdsOf(members).map(String).sort();
 }
 
 function otherClusterLine(known: KnownMembers, self: MemberRecord | null): string {

@@ -3,7 +3,7 @@ import { type Clock, type Log, sleep, type Timer } from '../../io/index.ts';
 import { CALLED_WITHIN_MS, type Caller } from '../../transport/index.ts';
 import { MemberRemovedError } from '../changes/removed.ts';
 import { ConfigError } from '../config-error.ts';
-import type { Membership } from '../membership.ts';
+import { type Membership, voterIdsOf } from '../membership.ts';
 import { OtherVotersError } from '../start/ask-terms.ts';
 import { type JoinAnswer, JoinError } from './join-error.ts';
 import { decide, ownList, type Plan, type Seeker } from './place.ts';
@@ -281,5 +281,5 @@ class Search<T> {
 function keyOf(plan: Plan): string {
   if (plan.type !== 'return') return plan.type;
   const { memberId, members } = plan.membership;
-  return `${memberId} ${members.flatMap((each) => (each.role === 'voter' ? each.memberId : []))}`;
+  return `${memberId} ${voterIdsOf(members)}`;
 }

@@ -1,3 +1,4 @@
+import { majorityOf } from '../../raft/index.ts';
 import type { FoundingRule } from '../seeking/place.ts';
 import type { Answers } from './ask-terms.ts';
 
@@ -81,8 +82,4 @@ export function emptyStartOf(answers: Answers, founder: Founder): EmptyStart | n
   if (!hasHistory(answers)) return isNewCluster(answers, founder) ? { floorTerm: null } : null;
   const floorTerm = floorOf(answers, { voterCount: founder.voterCount, needsAll: true });
   return floorTerm === null ? null : { floorTerm };
-}
-
-export function majorityOf(voterCount: number): number {
-  return Math.floor(voterCount / 2) + 1;
 }

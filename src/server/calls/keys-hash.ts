@@ -1,8 +1,7 @@
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import type { HistorySpan } from '../../etcd/file/index.ts';
-import type { Log } from '../../io/index.ts';
-import { isBundled, Thread } from '../../io/index.ts';
+import { isBundled, type Log, Thread } from '../../io/index.ts';
 import { StateView } from '../../kv/index.ts';
 import type { PageTree } from '../../store/index.ts';
 import type { LocalState } from '../member/faces.ts';

@@ -5,6 +5,7 @@ import {
   bindAddress,
   ConfigError,
   type ConfiguredMember,
+  confOfVoters,
   type FoundingRule,
   formatUrl,
   IPV4_LOOPBACK,
@@ -16,6 +17,7 @@ import {
   type Membership,
   parseUrl,
   type UrlAddress,
+  voterIdsOf,
 } from '../../member/index.ts';
 import type { ConfState, MemberId } from '../../raft/index.ts';
 import type { CompactionLimits, ReplicaTiming } from '../../replica/index.ts';
@@ -159,15 +161,11 @@ export function resolveConfig(
     isStrictReconfig: filled.strictReconfigCheck,
     members,
     membership,
-    confState: {
-      // The log starts with these voters, regardless of later changes.
-      voters: membership.firstVoters ?? members.map((member) => member.memberId).sort(compareIds),
-      outgoingVoters: [],
-      learners: [],
-      learnersNext: [],
-      autoLeave: false,
-    },
-    voters: members.filter(isVoter).map((member) => member.memberId),
+    // The log starts with these voters, regardless of later changes.
+    confState: confOfVoters(
+      membership.firstVoters ?? members.map((member) => member.memberId).sort(compareIds),
+    ),
+    voters: voterIdsOf(members),
     listSource: listSourceOf(stored),
     listedLife: stored?.life,
     timing: timingOf(filled),
@@ -326,10 +324,6 @@ function besideClientPort(
   return clientUrls
     .filter((url) => isPeerUrl(url) && !isLocal(url))
     .map((url) => ({ ...recorded, host: parseUrl('--advertise-client-urls', url).host }));
-}
-
-function isVoter({ role = 'voter' }: ConfiguredMember): boolean {
-  return role === 'voter';
 }
 
 function compareIds(a: bigint, b: bigint): number {

@@ -12,8 +12,7 @@
 import type { KvService } from '../../api/index.ts';
 import { type HttpExchange, type HttpHandlers, NOT_LISTENING } from '../../gateway/index.ts';
 import type { GrpcMethod } from '../../grpc/index.ts';
-import type { Io } from '../../io/index.ts';
-import { lazyImport, OptionalTask } from '../../io/index.ts';
+import { type Io, lazyImport, OptionalTask } from '../../io/index.ts';
 import { assert } from '../../lib/index.ts';
 import type { Closers } from '../../member/index.ts';
 import type { PeerTransport, TransportHandlers } from '../../transport/index.ts';

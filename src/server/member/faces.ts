@@ -13,7 +13,7 @@ import { isDeliberate, type KvStateMachine, StateView } from '../../kv/index.ts'
 import { isCatchingUp } from '../../member/index.ts';
 import type { Replica } from '../../replica/index.ts';
 import type { EngineImage, EngineUsage } from '../../store/index.ts';
-import type { MemberInfo, Transport } from '../../transport/index.ts';
+import type { MemberInfo } from '../../transport/index.ts';
 import type { Wal } from '../../wal/index.ts';
 import type { EntryCursor } from '../snapshots/entries.ts';
 import type { MemberState } from '../state/state.ts';
@@ -98,7 +98,7 @@ export interface MemberAdministration {
 }
 
 export interface FaceParts {
-  readonly options: Pick<MemberOptions, 'config' | 'clientUrls' | 'io'>;
+  readonly options: Pick<MemberOptions, 'config' | 'io'>;
   /** All members, this one among them. */
   readonly members: () => readonly MemberRecord[];
   readonly service: ServiceParts;
@@ -106,8 +106,7 @@ export interface FaceParts {
   readonly feed: StateFeed;
   readonly state: MemberState;
   readonly alarms: () => readonly Alarm[];
-  /** Null while there is none. */
-  readonly transport: () => Transport | null;
+  readonly infoOf: (memberId: bigint) => MemberInfo | null;
 }
 
 /** No image is available if another commit starts right after the flush, so it is retried. */
@@ -139,12 +138,8 @@ export function requestsOf({ options, members, service, forwarder }: FaceParts):
 }
 
 export function localStateOf(parts: FaceParts): LocalState {
-  const { options, service, feed, state, alarms } = parts;
-  const { memberId, name, quotaBytes = 0 } = options.config;
-  const infoOf = (id: bigint): MemberInfo | null => {
-    if (id === memberId) return { name, clientUrls: options.clientUrls() };
-    return parts.transport()?.peerInfo(id) ?? null;
-  };
+  const { options, service, feed, state, alarms, infoOf } = parts;
+  const { memberId, quotaBytes = 0 } = options.config;
   return {
     feed,
     get auth() {

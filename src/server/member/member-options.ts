@@ -12,7 +12,13 @@ import { baseOf, type MarkerLocation, mismatchError } from '../../member/index.t
 import type { MemberId } from '../../raft/index.ts';
 import type { Engines } from '../../store/index.ts';
 import type { Caller } from '../../transport/index.ts';
-import { openWal, type Wal, type WalLimits, type WalRecovery } from '../../wal/index.ts';
+import {
+  openWal,
+  type Wal,
+  type WalLimits,
+  type WalLocation,
+  type WalRecovery,
+} from '../../wal/index.ts';
 import type { ServerConfig } from '../config/config.ts';
 import { SERVER_DEFAULTS } from '../settings/derived.ts';
 import type { MemberState, MemberStateOptions, StateTimers } from '../state/state.ts';
@@ -100,6 +106,12 @@ export function boundsOf({
   return { quotaBytes, reserveBytes, autoCompaction, scrubIntervalMs };
 }
 
+export function walPlace(options: MemberOptions): WalLocation {
+  const { config, io } = options;
+  const identity = { clusterId: config.clusterId, memberId: config.memberId };
+  return { disk: io.disk, log: io.log, directory: directoryOf(options), identity };
+}
+
 /** @throws WalError */
 export async function openLog(
   options: MemberOptions,
@@ -110,11 +122,8 @@ export async function openLog(
   const directory = directoryOf(options);
   const { index, term } = state.durable;
   const wal = await openWal({
-    disk: io.disk,
+    ...walPlace(options),
     clock: io.clock,
-    log: io.log,
-    directory,
-    identity: { clusterId: config.clusterId, memberId: config.memberId },
     confState: config.confState,
     base: baseOf(state.durable),
     check: (outline) => {

@@ -12,7 +12,7 @@ import { MemberCore, MemberRemovedError, removalOf } from '../../member/index.ts
 import type { MemberId } from '../../raft/index.ts';
 import type { ReadIndexes, Replica, ReplicaStatus } from '../../replica/index.ts';
 import type { StoreError } from '../../store/index.ts';
-import type { Lineage, Transport, TransportHandlers } from '../../transport/index.ts';
+import type { Lineage, MemberInfo, Transport, TransportHandlers } from '../../transport/index.ts';
 import type { Wal } from '../../wal/index.ts';
 import type { WatchHub } from '../../watch/index.ts';
 import { refuseHeldFounding } from '../membership/founding.ts';
@@ -43,9 +43,10 @@ import {
 } from './member-options.ts';
 import { MemberSnapshots, type OpenedSnapshot } from './member-snapshots.ts';
 import { memberStatus } from './member-status.ts';
-import { changeRules, guardedHandlers, mayHaveGrown, openForwarder } from './on-core.ts';
+import { changeRules, guardedHandlers, mayHaveGrown } from './on-core.ts';
 import {
   type ClerkSupport,
+  createForwarder,
   createService,
   type MemberFailures,
   type MemberService,
@@ -103,7 +104,7 @@ export class Member {
     this.#state = state;
     this.#wal = wal;
     this.pacer = pacer;
-    const { io } = options;
+    const { config, io } = options;
     this.#stopFor = (error) => {
       io.log.error(`this member stops: ${error.message}`);
       onFailure(error);
@@ -118,7 +119,15 @@ export class Member {
     const feed = new MemberFeed(parts);
     this.hub = openWatchHub(state, feed, { ...options, pacer });
     this.#service = createService(parts, this.hub);
-    this.#forwarder = openForwarder(options, parts, state, this.core);
+    this.#forwarder = createForwarder(parts, {
+      memberId: config.memberId,
+      clock: io.clock,
+      random: io.random,
+      requestTimeoutMs: config.timing.requestTimeoutMs,
+      send: (message) => this.core.transport?.sendBulk(message) ?? false,
+      isConnected: (id) => this.core.isConnected(id),
+      appliedIndex: () => state.appliedIndex,
+    });
     this.clerks = supportClerks(parts, this.#service, this.#forwarder, this.#beats);
     this.#snapshots = new MemberSnapshots({
       pacer,
@@ -166,7 +175,7 @@ export class Member {
       },
       rules: changeRules(options, {
         state,
-        core: () => this.core,
+        infoOf: (id) => this.#infoOf(id),
         service: () => this.#serviceParts(),
         awaited: () => this.#tasks.founding.awaited,
       }),
@@ -276,7 +285,7 @@ export class Member {
       feed,
       state: this.#state,
       alarms: () => this.#tasks.alarms,
-      transport: () => this.core.transport,
+      infoOf: (id) => this.#infoOf(id),
     };
   }
 
@@ -470,11 +479,14 @@ export class Member {
   }
 
   #hintOf(leader: MemberId): LeaderHint {
-    const own = leader === this.#options.config.memberId;
-    const urls = own
-      ? this.#options.clientUrls()
-      : this.core.transport?.peerInfo(leader)?.clientUrls;
-    return { memberId: leader, clientUrls: urls ?? [] };
+    return { memberId: leader, clientUrls: this.#infoOf(leader)?.clientUrls ?? [] };
+  }
+
+  /** As the member describes itself; null for a peer that has not greeted this one. */
+  #infoOf(id: MemberId): MemberInfo | null {
+    const { config, clientUrls } = this.#options;
+    if (id === config.memberId) return { name: config.name, clientUrls: clientUrls() };
+    return this.core.transport?.peerInfo(id) ?? null;
   }
 
   #reportChange(status: ReplicaStatus): void {

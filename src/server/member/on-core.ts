@@ -4,9 +4,8 @@ import { guardBlankFounder } from '../membership/blank-founder.ts';
 import { SERVER_DEFAULTS } from '../settings/derived.ts';
 import type { MemberState } from '../state/state.ts';
 import type { BackgroundTasks } from './background-tasks.ts';
-import type { Forwarder } from './forwarder.ts';
 import type { MemberOptions } from './member-options.ts';
-import { createForwarder, encodeRefusal, type ServiceParts } from './service.ts';
+import { encodeRefusal, type ServiceParts } from './service.ts';
 
 /* Connects a key/value member to `MemberCore`. */
 
@@ -21,42 +20,20 @@ function isChosen(peerUrl: string): boolean {
   return peerUrl !== SERVER_DEFAULTS.listenPeerUrl && !/:0\/?$/.test(peerUrl);
 }
 
-interface RuleParts extends Pick<ChangeRules, 'awaited'> {
+interface RuleParts extends Pick<ChangeRules, 'awaited' | 'infoOf'> {
   readonly state: MemberState;
-  readonly core: () => MemberCore;
   readonly service: () => ServiceParts;
 }
 
-export function changeRules({ config, clientUrls }: MemberOptions, parts: RuleParts): ChangeRules {
-  const { state, core, service, awaited } = parts;
+export function changeRules({ config }: MemberOptions, parts: RuleParts): ChangeRules {
+  const { state, service, ...rules } = parts;
   return {
-    awaited,
+    ...rules,
     isStrict: config.isStrictReconfig ?? true,
     cluster: () => state.machine,
     refusalOf: (caller) => state.machine.refusalOf(caller, 'root'),
-    infoOf: (id) =>
-      id === config.memberId
-        ? { name: config.name, clientUrls: clientUrls() }
-        : (core().transport?.peerInfo(id) ?? null),
     encodeOutcome: (outcome) => encodeRefusal(outcome, 'command', service()),
   };
-}
-
-export function openForwarder(
-  { config, io }: MemberOptions,
-  parts: ServiceParts,
-  state: Pick<MemberState, 'appliedIndex'>,
-  core: MemberCore,
-): Forwarder {
-  return createForwarder(parts, {
-    memberId: config.memberId,
-    clock: io.clock,
-    random: io.random,
-    requestTimeoutMs: config.timing.requestTimeoutMs,
-    send: (message) => core.transport?.sendBulk(message) ?? false,
-    isConnected: (id) => core.isConnected(id),
-    appliedIndex: () => state.appliedIndex,
-  });
 }
 
 /** The core's handlers, behind the checks for another life. `onEmpty` stops the member. */

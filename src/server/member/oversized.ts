@@ -7,7 +7,7 @@ import {
   type Refusal,
   validateCommand,
 } from '../../api/index.ts';
-import { concatBytes, DecodeError } from '../../lib/index.ts';
+import { concatBytes, DecodeError, nullOn } from '../../lib/index.ts';
 import { EXECUTE_LIMITS } from '../base/limits.ts';
 import { decoded } from '../upkeep/quota.ts';
 
@@ -18,12 +18,7 @@ const TOO_LARGE: Refusal = {
 
 /** The command without its caller; null for bytes that are neither. */
 export function innerOf(bytes: Uint8Array): Uint8Array | null {
-  try {
-    return commandOf(bytes);
-  } catch (cause) {
-    if (cause instanceof DecodeError) return null;
-    throw cause;
-  }
+  return nullOn(DecodeError, () => commandOf(bytes));
 }
 
 /**

@@ -1,8 +1,7 @@
 import { decodeMembers, type MemberRecord } from '../../api/index.ts';
 import type { Address, Connection, Io, Network } from '../../io/index.ts';
 import { assert } from '../../lib/index.ts';
-import type { OpenAskLink } from '../../member/index.ts';
-import { askLinks, openPeerLinks } from '../../member/index.ts';
+import { askLinks, type OpenAskLink, openPeerLinks } from '../../member/index.ts';
 import { encryptedNetwork, tlsNetwork } from '../../tls/index.ts';
 import {
   askMembers,
@@ -13,7 +12,7 @@ import {
 } from '../../transport/index.ts';
 import type { ServerConfig } from '../config/config.ts';
 import { ownPeerHosts } from '../config/own-hosts.ts';
-import type { Secured, SecuredPorts } from '../config/secured-ports.ts';
+import type { SecuredPorts } from '../config/secured-ports.ts';
 import { type ListedMember, TrustedCallers } from '../config/trusted-callers.ts';
 import { prefersOthers } from './preferred-leaders.ts';
 
@@ -160,11 +159,9 @@ function guardedNetwork(parts: PeerLinkParts): Network {
 }
 
 /** The network for peers: plain, or TLS with the peer certificates. */
-export function networkOf({ peer }: SecuredPorts, io: Io): Network {
-  return peer === null ? io.network : peerNetwork(peer, io);
-}
-
-function peerNetwork({ tls, material }: Secured, { clock, log }: Io): Network {
+export function networkOf({ peer }: SecuredPorts, { network, clock, log }: Io): Network {
+  if (peer === null) return network;
+  const { tls, material } = peer;
   const { allowed, proveHosts, askCertificate } = tls;
   if (!askCertificate) return encryptedNetwork({ material, clock, log });
   return tlsNetwork({ material, allowed, proveHosts, clock, log });

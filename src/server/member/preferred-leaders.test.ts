@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { type PreferenceParts, PreferredLeaders } from './preferred-leaders.ts';
 
-/* Member c (3) leads beside a (1) and b (2). preference.slow.test.ts in src/sim has whole clusters. */
+/* Member c (3) leads beside a (1) and b (2). The simulator's campaign has whole clusters. */
 
 const LOOK_MS = 250;
 

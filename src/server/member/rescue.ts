@@ -1,7 +1,12 @@
 import { REPAIR_HERE } from '../../advice/index.ts';
 import type { Disk, Io } from '../../io/index.ts';
-import type { RescueParts } from '../../member/index.ts';
-import { ConfigError, isOlderThan, type SavedState, unfinishedText } from '../../member/index.ts';
+import {
+  ConfigError,
+  isOlderThan,
+  type RescueParts,
+  type SavedState,
+  unfinishedText,
+} from '../../member/index.ts';
 import type { WalRecovery } from '../../wal/index.ts';
 import type { Member } from './member.ts';
 

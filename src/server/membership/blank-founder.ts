@@ -1,5 +1,4 @@
-import type { CoreConfig } from '../../member/index.ts';
-import { blankVerdict } from '../../member/index.ts';
+import { blankVerdict, type CoreConfig } from '../../member/index.ts';
 import type { Message } from '../../raft/index.ts';
 import type { Replica } from '../../replica/index.ts';
 import type { Transport } from '../../transport/index.ts';

@@ -7,6 +7,7 @@ import {
   formatUrl,
   JoinError,
   type Membership,
+  membershipIn,
   type UrlAddress,
 } from '../../member/index.ts';
 import type { Peer } from '../../transport/index.ts';
@@ -56,8 +57,7 @@ export async function findInCluster(parts: ExistingParts): Promise<Membership> {
     memberId: self.memberId.toString(16),
   });
   const members = known.members.map((member) => (member === self ? { ...member, name } : member));
-  const { clusterId, firstVoters } = known;
-  return { clusterId, memberId: self.memberId, token: null, members, firstVoters };
+  return membershipIn({ ...known, members }, self.memberId);
 }
 
 /** As in etcd, the flags must list all other members. */

@@ -24,6 +24,7 @@ import {
   type JoinAnswer,
   JoinError,
   type Membership,
+  membershipIn,
   namesakeOf,
   newcomerOf,
   parseUrl,
@@ -112,13 +113,12 @@ export async function joinCluster(
     // A sole member may have corrected its own address first.
     const { members } = added.members.length === 2 ? await fetch() : added;
     warnOfLoopback(known, peerUrls, log);
-    const { clusterId, firstVoters } = known;
     log.info('joining: added to the cluster; its state comes next', {
-      clusterId: clusterId.toString(16),
+      clusterId: known.clusterId.toString(16),
       memberId: memberId.toString(16),
       members: known.members.map((member) => member.name || member.memberId.toString(16)),
     });
-    return { clusterId, memberId, token: null, members, firstVoters };
+    return membershipIn({ ...known, members }, memberId);
   } catch (cause) {
     if (!(cause instanceof KvError)) throw cause;
     const advice = isTlsFailure(cause) ? TLS_ADVICE : ADVICE[cause.code];

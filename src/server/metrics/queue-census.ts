@@ -1,6 +1,5 @@
 import { KvError, type KvService, prefixRange } from '../../api/index.ts';
-import type { Random, Work } from '../../io/index.ts';
-import { lazyImport } from '../../io/index.ts';
+import { lazyImport, type Random, type Work } from '../../io/index.ts';
 import { QUEUES } from '../../jobs/format/index.ts';
 import { utf8Bytes, utf8String } from '../../lib/index.ts';
 import type { Member } from '../member/member.ts';

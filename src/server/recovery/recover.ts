@@ -8,8 +8,8 @@ import {
   type RevisionBump,
 } from '../../kv/index.ts';
 import { hex, settled } from '../../lib/index.ts';
-import { baseOf, ConfigError, mismatchError } from '../../member/index.ts';
-import { type ConfState, type MemberId, membersOf } from '../../raft/index.ts';
+import { baseOf, ConfigError, confOfVoters, mismatchError } from '../../member/index.ts';
+import { type ConfState, membersOf } from '../../raft/index.ts';
 import { replayEntries } from '../../replica/apply.ts';
 import { lmdbEngines } from '../../store/index.ts';
 import { type LogOutline, openWal, removeFinding, type Wal } from '../../wal/index.ts';
@@ -101,7 +101,7 @@ export async function openStoredSurvivor(options: StoredSurvivor): Promise<Opene
       clock,
       limits,
       identity: { clusterId, memberId },
-      confState: ALONE(memberId),
+      confState: confOfVoters([memberId]),
       base: baseOf(state.durable),
       check: checkOf(options, state),
       onFailure: (error) => onFailure(error),
@@ -137,7 +137,11 @@ export async function openStoredSurvivor(options: StoredSurvivor): Promise<Opene
 /** A recovery replaces the list of members, so only the state must fit the log. */
 function checkOf({ stored, dataDir }: StoredSurvivor, state: MemberState) {
   const { memberId } = stored;
-  const config = { memberId, confState: ALONE(memberId), listSource: listSourceOf(stored) };
+  const config = {
+    memberId,
+    confState: confOfVoters([memberId]),
+    listSource: listSourceOf(stored),
+  };
   return (outline: LogOutline): void => {
     const { mismatch } = judgeMember(config, statePartOf(state), outline);
     if (mismatch === null) return;
@@ -221,7 +225,7 @@ async function begin(
   // This removes all other members and retires their ids.
   const context = encodeMemberCommand({ type: 'put', member: record });
   const base = { index: index + 2, term };
-  state.apply({ ...base, timeMs, commands: [], confState: ALONE(memberId), context });
+  state.apply({ ...base, timeMs, commands: [], confState: confOfVoters([memberId]), context });
   const { store } = state;
   const life = hex(parts.random.bytes(16));
   const rows = provisionalLifeRows((table, key) => store.get(table, key), life, {
@@ -247,11 +251,3 @@ async function begin(
     members: [{ name, memberId, peerUrls }],
   });
 }
-
-const ALONE = (memberId: MemberId): ConfState => ({
-  voters: [memberId],
-  outgoingVoters: [],
-  learners: [],
-  learnersNext: [],
-  autoLeave: false,
-});

@@ -13,12 +13,11 @@ import {
   floorOf,
   freshLog,
   hasHistory,
-  majorityOf,
   type OpenAskLink,
   REJOIN_MEMBERS_MIN,
   rejoinOlderCopy,
 } from '../../member/index.ts';
-import type { MemberId } from '../../raft/index.ts';
+import { type MemberId, majorityOf } from '../../raft/index.ts';
 import type { StatePosition } from '../../replica/index.ts';
 import { readDamage, resetState, StoreError } from '../../store/index.ts';
 import {
@@ -29,10 +28,9 @@ import {
   type Salvage,
   salvageWal,
   WalError,
-  type WalLocation,
 } from '../../wal/index.ts';
 import { Member } from '../member/member.ts';
-import { directoryOf, type MemberOptions } from '../member/member-options.ts';
+import { directoryOf, type MemberOptions, walPlace } from '../member/member-options.ts';
 import { judgeMember, NO_STATE, statePartOf } from '../member/own-parts.ts';
 import { clusterIn, lineageOf } from '../membership/founding.ts';
 import { hasState } from '../membership/members-file.ts';
@@ -360,12 +358,6 @@ function voterCountOf({ config }: OpenMemberOptions): number {
 /** The current voters, as far as this member knows. */
 function votersOf({ voters, confState }: OpenMemberOptions['config']): readonly MemberId[] {
   return voters ?? confState.voters;
-}
-
-function walPlace(options: OpenMemberOptions): WalLocation {
-  const { config, io } = options;
-  const identity = { clusterId: config.clusterId, memberId: config.memberId };
-  return { disk: io.disk, log: io.log, directory: directoryOf(options), identity };
 }
 
 function stateOptions(options: OpenMemberOptions): MemberStateOptions {

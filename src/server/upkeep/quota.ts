@@ -41,14 +41,11 @@ function raisedOf(bytes: Uint8Array): RaisedCommand | null {
 
 /** Null for a staged command, and for a malformed one, which changes nothing. */
 export function decoded(bytes: Uint8Array): Command | null {
-  try {
+  return nullOn(DecodeError, () => {
     if (!isRaisedCommand(bytes)) return decodeCommand(bytes);
     const raised = decodeRaisedCommand(bytes);
     return raised.type === 'whole'
       ? atOnce(decodeCommandInSteps(raised.command, raised.limits))
       : null;
-  } catch (error) {
-    if (error instanceof DecodeError) return null;
-    throw error;
-  }
+  });
 }

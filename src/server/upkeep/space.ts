@@ -1,5 +1,9 @@
-import type { MemberStatus, RevisionTimes, Usage } from '../../api/index.ts';
-import { revisionBefore } from '../../api/index.ts';
+import {
+  type MemberStatus,
+  type RevisionTimes,
+  revisionBefore,
+  type Usage,
+} from '../../api/index.ts';
 import { type Clock, type Log, LogThrottle, type Pace } from '../../io/index.ts';
 import { StateView } from '../../kv/index.ts';
 import { StoreError } from '../../store/index.ts';

@@ -187,22 +187,24 @@ export async function runCampaign(options: CampaignOptions): Promise<Campaign> {
   await Promise.all(runners.map(work));
   // A customized plan need not reach every situation.
   const isPlain = Object.keys(changes).length === 0;
-  return { ...sum.total(), missed: isPlain ? missedBy(sum) : [] };
+  return { ...sum.total, missed: isPlain ? missedBy(sum.total) : [] };
 }
 
 /** Adds reports in the order of their seeds. */
 class Sum {
-  readonly counters = new Counters();
-  readonly matrix = new Matrix();
-  runs = 0;
+  readonly total = {
+    runs: 0,
+    virtualMs: 0,
+    cpuMs: 0,
+    calls: 0,
+    counters: new Counters(),
+    matrix: new Matrix(),
+    failures: [] as Report[],
+  };
   readonly #onRun: (report: Report) => void;
-  readonly #failures: Report[] = [];
   /** Reports that came before their turn, by seed. */
   readonly #early = new Map<number, Report>();
   #nextSeed: number;
-  #virtualMs = 0;
-  #cpuMs = 0;
-  #calls = 0;
 
   constructor(firstSeed: number, onRun: (report: Report) => void) {
     this.#nextSeed = firstSeed;
@@ -219,31 +221,20 @@ class Sum {
     }
   }
 
-  total(): Omit<Campaign, 'missed'> {
-    return {
-      runs: this.runs,
-      virtualMs: this.#virtualMs,
-      cpuMs: this.#cpuMs,
-      calls: this.#calls,
-      counters: this.counters,
-      matrix: this.matrix,
-      failures: this.#failures,
-    };
-  }
-
   #count(report: Report): void {
-    this.runs++;
-    this.#virtualMs += report.virtualMs;
-    this.#cpuMs += report.cpuMs;
-    this.#calls += report.calls;
-    for (const [name, count] of report.counters) this.counters.add(name, count);
-    this.matrix.addAll(report.matrix);
-    if (report.failure !== null) this.#failures.push(report);
+    const { total } = this;
+    total.runs++;
+    total.virtualMs += report.virtualMs;
+    total.cpuMs += report.cpuMs;
+    total.calls += report.calls;
+    for (const [name, count] of report.counters) total.counters.add(name, count);
+    total.matrix.addAll(report.matrix);
+    if (report.failure !== null) total.failures.push(report);
     this.#onRun(report);
   }
 }
 
-function missedBy({ runs, counters, matrix }: Sum): string[] {
+function missedBy({ runs, counters, matrix }: Sum['total']): string[] {
   return [
     ...(runs < REACHES_ALL_AFTER ? [] : neverHappened(counters)),
     ...(runs < FILLS_MATRIX_AFTER ? [] : matrix.empty()),

@@ -1,5 +1,5 @@
 import { KV_LIMITS, type KvLimits } from '../../kv/index.ts';
-import { type ClusterChanges, type ClusterPlan, drawCluster } from '../world/plan.ts';
+import { type ClusterChanges, type ClusterPlan, drawCluster, isCustomized } from '../world/plan.ts';
 import { Stream } from '../world/streams.ts';
 import { type AccessPlan, drawAccess } from './access/plan.ts';
 
@@ -33,19 +33,24 @@ export const COMPOSITIONS = ['founded', 'grown', 'small', 'swapped', 'founder'] 
 
 export type Composition = (typeof COMPOSITIONS)[number];
 
-/** A clerk's workload. */
-export interface ClerkPlan {
+/** How busy a caller is. Its tasks are calls, watches, or the uses of a lease. */
+export interface Workload {
   readonly name: string;
+  /** Tasks under way at once. */
+  readonly concurrency: number;
+  /** Mean pause between two tasks, milliseconds. */
+  readonly thinkMs: number;
+  /** The time limit of a call. */
+  readonly timeoutMs: number;
+}
+
+/** A clerk's workload. */
+export interface ClerkPlan extends Workload {
   /** Session name; null: anonymous. */
   readonly session: string | null;
   readonly work: 'appends' | 'registers' | 'pairs' | 'steps';
   /** Idle life of the session, milliseconds; null: longer than any run. */
   readonly sessionTtlMs: number | null;
-  /** Calls under way at once. */
-  readonly concurrency: number;
-  /** Mean pause between two calls, milliseconds. */
-  readonly thinkMs: number;
-  readonly timeoutMs: number;
   /** Bytes that a register's value is padded to. */
   readonly valueBytes: number;
 }
@@ -66,36 +71,24 @@ export const SLOWNESSES = [
 ] as const;
 export type Slowness = (typeof SLOWNESSES)[number];
 
-/** An etcd client's workload. */
-export interface EtcdPlan {
-  readonly name: string;
-  /** Calls under way at once. */
-  readonly concurrency: number;
-  /** Mean pause between two calls, milliseconds. */
-  readonly thinkMs: number;
-  readonly timeoutMs: number;
-}
-
 /** The workload of an application that uses leases, locks and elections. */
-export interface HolderPlan {
-  readonly name: string;
-  /** Concurrent tasks. */
-  readonly concurrency: number;
-  /** Mean pause between two tasks. */
-  readonly thinkMs: number;
-  readonly timeoutMs: number;
+export interface HolderPlan extends Workload {
   /** Time to live of its leases. */
   readonly ttlMs: number;
 }
 
 /** Everything that a seed decides in advance: the cluster, its callers and the later scenarios. */
-export interface Plan extends ClusterPlan {
+export interface Plan extends ClusterPlan, Sequels {
   readonly clerks: readonly ClerkPlan[];
-  readonly etcdClients: readonly EtcdPlan[];
-  readonly watchers: readonly WatcherPlan[];
+  readonly etcdClients: readonly Workload[];
+  readonly watchers: readonly Workload[];
   readonly holders: readonly HolderPlan[];
   /** Users and their rights. Null if login is not required. */
   readonly access: AccessPlan | null;
+}
+
+/** The scenarios after a run. */
+interface Sequels {
   /** How another cluster is replaced after this run; null: there is none. */
   readonly replacement: Replacement | null;
   /** How another cluster loses its founders' disks after this run; null: there is none. */
@@ -113,7 +106,7 @@ export interface Plan extends ClusterPlan {
 }
 
 /** A caller's overrides of a plan. */
-export interface PlanChanges extends ClusterChanges {
+export interface PlanChanges extends ClusterChanges, Partial<Sequels> {
   /** The number of clerks that send random transactions. */
   readonly stepClerks?: number;
   /** The number of watching applications. */
@@ -126,31 +119,6 @@ export interface PlanChanges extends ClusterChanges {
   readonly prefersLeaders?: boolean;
   /** Whether access control is on. */
   readonly access?: boolean;
-  /** How another cluster is replaced after the run; null: not at all. */
-  readonly replacement?: Replacement | null;
-  /** How another cluster loses its founders' disks after the run; null: not at all. */
-  readonly founderLoss?: FounderLoss | null;
-  /** How the disks of another cluster are reverted after the run; null: not at all. */
-  readonly revert?: Revert | null;
-  /** The cluster in which a directory is composed after the run; null: there is none. */
-  readonly composition?: Composition | null;
-  /** Whether another cluster is recovered after the run; null: it is not. */
-  readonly recovery?: true | null;
-  /** How another cluster, on small disks, compacts after the run; null: there is none. */
-  readonly smallDisks?: SpaceRule | null;
-  /** The slow part of a second cluster that runs afterwards. Null if there is none. */
-  readonly slowness?: Slowness | null;
-}
-
-/** The workload of a watching application. */
-export interface WatcherPlan {
-  readonly name: string;
-  /** Watches at once. */
-  readonly concurrency: number;
-  /** Mean pause between two watches, milliseconds. */
-  readonly thinkMs: number;
-  /** How long to wait for the newest revision, milliseconds. */
-  readonly timeoutMs: number;
 }
 
 const KIB = 1_024;
@@ -177,9 +145,13 @@ export function drawPlan(seed: number, changes: PlanChanges = {}): Plan {
   };
 }
 
-function drawSequels(seed: number, changes: PlanChanges) {
-  const draw = <T>(name: string, kinds: readonly T[], wanted: T | null | undefined): T | null =>
-    drawSequel(new Stream(seed, name), kinds, { changes, wanted });
+/** Each scenario follows one run in three, unless the plan is customized. */
+function drawSequels(seed: number, changes: PlanChanges): Sequels {
+  const draw = <T>(name: string, kinds: readonly T[], wanted: T | null | undefined): T | null => {
+    if (wanted !== undefined) return wanted;
+    const stream = new Stream(seed, name);
+    return stream.chance(1 / 3) && !isCustomized(changes) ? stream.pick(kinds) : null;
+  };
   return {
     replacement: draw('plan replacement', REPLACEMENTS, changes.replacement),
     founderLoss: draw('plan founder loss', FOUNDER_LOSSES, changes.founderLoss),
@@ -195,8 +167,7 @@ function drawSequels(seed: number, changes: PlanChanges) {
 /** Every second run compacts in tiny steps, unless the plan is customized. */
 export function drawKvLimits(seed: number, changes: PlanChanges): KvLimits | undefined {
   const stream = new Stream(seed, 'plan kv limits');
-  const drawn =
-    stream.chance(0.5) && changes.safetyMs === undefined && changes.faults === undefined;
+  const drawn = stream.chance(0.5) && !isCustomized(changes);
   if (!(changes.compactsSlowly ?? drawn)) return undefined;
   return {
     ...KV_LIMITS,
@@ -266,7 +237,7 @@ function drawStepClerks(stream: Stream, wanted?: number): ClerkPlan[] {
   }));
 }
 
-function drawEtcdClients(stream: Stream): EtcdPlan[] {
+function drawEtcdClients(stream: Stream): Workload[] {
   return Array.from({ length: stream.pick([0, 1, 1, 2]) }, (_, i) => ({
     name: `e${i + 1}`,
     concurrency: stream.pick([1, 2, 4]),
@@ -275,7 +246,7 @@ function drawEtcdClients(stream: Stream): EtcdPlan[] {
   }));
 }
 
-function drawWatchers(stream: Stream, wanted?: number): WatcherPlan[] {
+function drawWatchers(stream: Stream, wanted?: number): Workload[] {
   const drawn = stream.pick([0, 1, 1, 2, 2, 3]);
   return Array.from({ length: wanted ?? drawn }, (_, i) => ({
     name: `w${i + 1}`,
@@ -294,15 +265,4 @@ function drawHolders(stream: Stream, wanted?: number): HolderPlan[] {
     timeoutMs: stream.pick([1_500, 5_000, 20_000]),
     ttlMs: stream.pick([2_000, 2_000, 4_000, 10_000]),
   }));
-}
-
-/** One run in three is followed by such a scenario, unless the plan is customized. */
-function drawSequel<T>(
-  stream: Stream,
-  kinds: readonly T[],
-  { changes, wanted }: { readonly changes: PlanChanges; readonly wanted: T | null | undefined },
-): T | null {
-  const drawn = stream.chance(1 / 3) ? stream.pick(kinds) : null;
-  if (wanted !== undefined) return wanted;
-  return changes.safetyMs === undefined && changes.faults === undefined ? drawn : null;
 }

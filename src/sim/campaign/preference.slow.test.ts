@@ -1,4 +1,4 @@
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { seedsOr, sized } from '../../io/testing/variables.ts';
 import { Oracle } from '../world/observers/oracle.ts';
 import type { Preferences } from '../world/plan.ts';
@@ -11,7 +11,7 @@ import { putOnce } from './scenarios/slow/disks.ts';
 import { SlowScene } from './scenarios/slow/scene.ts';
 import { simulate } from './simulate.ts';
 
-/* m3 is 80 ms away from m1 and m2. `SEED=n npx vitest run sim/preference` replays. */
+/* m3 is 80 ms away from m1 and m2. `SEED=n npx vitest run campaign/preference` replays. */
 
 const SEEDS = seedsOr(sized({ quick: 1, full: 10 }));
 const DISK = { baseMs: 1, jitterMs: 0.2 };
@@ -43,7 +43,6 @@ async function open(seed: number, preferences: Preferences) {
   };
   const stage = setSequel(plan, { trace: null, planted: {} }, Oracle);
   const scene = new SlowScene(stage);
-  onTestFinished(() => scene.end());
   const { world, members } = stage;
   const [m1, m2, m3] = members as [SimMember, SimMember, SimMember];
   for (const near of [m1, m2]) scene.separate(near, m3, { roundTripMs: 80, bytesPerSecond: 1e8 });

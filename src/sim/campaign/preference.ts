@@ -1,4 +1,4 @@
-import type { Preferences } from '../world/plan.ts';
+import { isCustomized, type Preferences } from '../world/plan.ts';
 import { Stream } from '../world/streams.ts';
 import type { Plan, PlanChanges } from './plan.ts';
 
@@ -11,8 +11,7 @@ export function drawPreferences(
   changes: PlanChanges,
 ): Preferences | undefined {
   const stream = new Stream(seed, 'plan preferred leaders');
-  const drawn =
-    stream.chance(1 / 3) && changes.safetyMs === undefined && changes.faults === undefined;
+  const drawn = stream.chance(1 / 3) && !isCustomized(changes);
   if (!(changes.prefersLeaders ?? drawn)) return undefined;
   const names = Array.from({ length: members }, (_, at) => `m${at + 1}`);
   const some = (): string[] => stream.shuffled(names).slice(0, 1 + stream.below(2));

@@ -8,7 +8,7 @@ import type { Recording } from '../world/recording.ts';
 import type { RunResult } from '../world/run-result.ts';
 import { Violation } from '../world/violation.ts';
 import type { TraceSink } from '../world/world.ts';
-import { injectorOf } from './faults/inject.ts';
+import { Injector } from './faults/inject.ts';
 import type { History } from './oracles/history.ts';
 import { proveLiveness } from './oracles/liveness.ts';
 import { drawKvLimits, drawPlan, type Plan, type PlanChanges } from './plan.ts';
@@ -40,7 +40,7 @@ export async function simulate(seed: number, options: SimulateOptions = {}): Pro
   const preferences = drawPreferences(plan, options);
   const stage = setStage({ ...plan, kvLimits, preferences }, { trace, planted, recording });
   const { world, counters, matrix, history } = stage;
-  const faults = new Faults(stage, (scheduler) => injectorOf(stage, scheduler));
+  const faults = new Faults(stage, (scheduler) => new Injector(stage, scheduler).inject);
   const restore = planted.substitute?.();
   const { stackTraceLimit } = Error;
   // Faults cause thousands of expected errors, so capture stacks only when tracing.
@@ -98,27 +98,19 @@ async function withSequels(
   first: RunResult,
   options: SequelOptions,
 ): Promise<RunResult> {
+  const sequels = [
+    () => plan.replacement && replaceCluster(plan, plan.replacement, options),
+    () => plan.founderLoss && loseFounders(plan, plan.founderLoss, options),
+    () => plan.revert && revertDisks(plan, plan.revert, options),
+    () => plan.composition && composeDirectory(plan, plan.composition, options),
+    () => plan.smallDisks && fillSmallDisks(plan, plan.smallDisks, options),
+    () => plan.recovery && loseMajority(plan, options),
+    () => plan.slowness && runSlowWorld(plan, plan.slowness, options),
+  ];
   let result = first;
-  if (result.failure === null && plan.replacement !== null) {
-    result = joined(result, await replaceCluster(plan, plan.replacement, options));
-  }
-  if (result.failure === null && plan.founderLoss !== null) {
-    result = joined(result, await loseFounders(plan, plan.founderLoss, options));
-  }
-  if (result.failure === null && plan.revert !== null) {
-    result = joined(result, await revertDisks(plan, plan.revert, options));
-  }
-  if (result.failure === null && plan.composition !== null) {
-    result = joined(result, await composeDirectory(plan, plan.composition, options));
-  }
-  if (result.failure === null && plan.smallDisks !== null) {
-    result = joined(result, await fillSmallDisks(plan, plan.smallDisks, options));
-  }
-  if (result.failure === null && plan.recovery !== null) {
-    result = joined(result, await loseMajority(plan, options));
-  }
-  if (result.failure === null && plan.slowness !== null) {
-    result = joined(result, await runSlowWorld(plan, plan.slowness, options));
+  for (const play of sequels) {
+    const played = result.failure === null ? await play() : null;
+    if (played !== null) result = joined(result, played);
   }
   return result;
 }

@@ -1,5 +1,5 @@
-import type { OpenAskLink } from '../../member/index.ts';
-import type { Peer } from '../../transport/index.ts';
+import { askLinks, type OpenAskLink } from '../../member/index.ts';
+import type { Peer, TransportHandlers } from '../../transport/index.ts';
 import type { Holdings } from './holdings.ts';
 import type { MemberParts } from './member-parts.ts';
 import type { PeerEndpoint } from './peer-network.ts';
@@ -12,30 +12,25 @@ interface Asker extends Pick<Port, 'onCaller'> {
 }
 
 /** A member's network links while it queries its peers, before its replica exists. */
-export function askLinks(
+export function simAskLinks(
   { host, holdings, peers, onCaller }: Asker,
   { world, network, ports, config }: MemberParts,
 ): OpenAskLink {
   const { id, process } = host;
-  return async (onMessage, lineage, onRemoved) => {
-    const endpoint: PeerEndpoint = {
-      process,
-      asks: true,
-      peers,
-      handlers: {
-        onMessage: (message) => {
-          // An answer may be enough.
-          world.movePromises();
-          onMessage(message);
-        },
-        onBulk: () => {},
-        onUnreachable: () => {},
-        onRemoved: () => {
-          world.movePromises();
-          onRemoved();
-        },
+  return askLinks(async (lineage, given) => {
+    const handlers: TransportHandlers = {
+      ...given,
+      onMessage: (message) => {
+        // An answer may be enough.
+        world.movePromises();
+        given.onMessage(message);
+      },
+      onRemoved: () => {
+        world.movePromises();
+        given.onRemoved?.();
       },
     };
+    const endpoint: PeerEndpoint = { process, asks: true, peers, handlers };
     network.attach(id, endpoint);
     const closed = holdings.hold('links to ask');
     const transport = network.transport(id, endpoint, () => ({ name: '', clientUrls: [] }));
@@ -44,13 +39,12 @@ export function askLinks(
     const speaker = { clusterId, lineage: () => lineage, peers: () => peers, members: () => null };
     const closePort = ports.open({ ...host, speaker, onCaller });
     return {
-      send: (messages) => transport.send(messages),
-      lineageOf: (peer) => transport.lineageOf(peer),
+      ...transport,
       close: async () => {
         network.detach(id, endpoint);
         closePort();
         closed();
       },
     };
-  };
+  });
 }

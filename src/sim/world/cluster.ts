@@ -1,3 +1,4 @@
+import { confOfVoters } from '../../member/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import { type ClientDoor, ClientNetwork, wrapDoor } from './client-network.ts';
 import { Counters } from './counters.ts';
@@ -109,13 +110,7 @@ function configOf(plan: ClusterPlan, voters: readonly MemberId[]): MemberParts['
     clusterId: 0x51n,
     mayCreateLog: true,
     founding: { rule: plan.founding, founders: [] },
-    confState: {
-      voters,
-      outgoingVoters: [],
-      learners: [],
-      learnersNext: [],
-      autoLeave: false,
-    },
+    confState: confOfVoters(voters),
     timing: plan.timing,
     compaction: plan.compaction,
     quotaBytes: plan.quotaBytes ?? 0,

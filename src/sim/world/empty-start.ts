@@ -7,6 +7,7 @@ import {
   leaverFor,
   type Membership,
   type Opening,
+  prefersNewId,
   seek,
 } from '../../member/index.ts';
 import type { MemberId } from '../../raft/index.ts';
@@ -124,7 +125,7 @@ async function open(seeking: Seeking, opening: Opening, isAware: boolean): Promi
 async function join(seeking: Seeking, known: KnownMembers | null, self: MemberRecord | null) {
   const { host, flags } = seeking.start;
   // Without a login, these rules send the same requests to the peer ports.
-  const isAllowed = flags.hasLogin || flags.rule !== 'majority';
+  const isAllowed = flags.hasLogin || prefersNewId(flags);
   if (known === null || self === null || !isAllowed) throw new JoinError('not allowed');
   const peerUrls = host.place.urls.slice(-1);
   // A machine that moves has two addresses here, and its earlier attempt may have the old one.

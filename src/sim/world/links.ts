@@ -12,3 +12,13 @@ export function linksOf(
   const incoming = others.map((other): [SimMember, SimMember] => [other, member]);
   return [...(which === 'incoming' ? [] : outgoing), ...(which === 'outgoing' ? [] : incoming)];
 }
+
+type Link = readonly [from: Pick<SimMember, 'id'>, to: Pick<SimMember, 'id'>];
+
+/** Cuts these links. The returned function restores them. */
+export function cutLinks({ peers }: Pick<Cluster, 'peers'>, links: readonly Link[]): () => void {
+  for (const [from, to] of links) peers.cut(from.id, to.id);
+  return () => {
+    for (const [from, to] of links) peers.restore(from.id, to.id);
+  };
+}

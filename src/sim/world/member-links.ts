@@ -11,7 +11,7 @@ import {
   Stager,
 } from '../../server/internal.ts';
 import type { Peer, Transport, TransportHandlers } from '../../transport/index.ts';
-import { askLinks } from './asking.ts';
+import { simAskLinks } from './asking.ts';
 import type { ClientDoor } from './client-network.ts';
 import { askSimCaller } from './empty-start.ts';
 import type { Holdings } from './holdings.ts';
@@ -52,7 +52,7 @@ export function optionsOf(starting: Starting, parts: MemberParts): OpenMemberOpt
     pauses: memberId % 2n === 0n ? { rowsAtOnce: 6, rowsPerStep: 4 } : undefined,
     kvLimits: parts.kvLimits,
     walLimits: { segmentBytes: parts.segmentBytes },
-    openLink: askLinks({ host, holdings, peers: note.peersOf(memberId), onCaller }, parts),
+    openLink: simAskLinks({ host, holdings, peers: note.peersOf(memberId), onCaller }, parts),
     onMembers: (members) => note.follow(parts.world, process, members),
     askCaller: askSimCaller.bind(null, parts, host),
   };
@@ -122,6 +122,7 @@ function stagerOf(
   const { random } = host.process;
   const parts = { limits: HIGHEST_LIMITS, clock, random, pacer, onDefect };
   return (service) => ({
+    ...service,
     execute(command, reply) {
       if (!stream.chance(RAISED_COMMANDS)) return service.execute(command, reply);
       const partBytes = Math.ceil(command.length / (1 + stream.below(PARTS_MAX)));
@@ -129,8 +130,6 @@ function stagerOf(
       world.movePromises();
       stager.around(wakingService(service, world)).execute(command, reply);
     },
-    read: (query, reply) => service.read(query, reply),
-    status: () => service.status(),
   });
 }
 
@@ -189,12 +188,11 @@ function* waking<Result>(work: Work<Result>, world: World): Work<Result> {
 
 function wakingService(service: KvService, world: World): KvService {
   return {
+    ...service,
     execute: (command, reply) =>
       service.execute(command, (answer) => {
         world.movePromises();
         reply(answer);
       }),
-    read: (query, reply) => service.read(query, reply),
-    status: () => service.status(),
   };
 }

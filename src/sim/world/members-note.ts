@@ -1,6 +1,6 @@
 import type { MemberRecord } from '../../api/index.ts';
 import type { Members } from '../../kv/index.ts';
-import type { Membership } from '../../member/index.ts';
+import { type Membership, voterIdsOf } from '../../member/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import type { MemberOptions } from '../../server/internal.ts';
 import type { Peer } from '../../transport/index.ts';
@@ -64,15 +64,8 @@ export class MembersNote {
     const { members, firstVoters } = this.#noted ?? this.#unnoted ?? this.#flags;
     const stored = this.isOfOlderBuild ? 'olderBuild' : 'stored';
     const listSource = this.#noted === null && this.#unnoted !== null ? 'flags' : stored;
-    const voters = members.filter(({ role = 'voter' }) => role === 'voter');
     const isRecorded = firstVoters !== undefined;
-    return {
-      members,
-      voters: voters.map(({ memberId }) => memberId),
-      peerOf,
-      isRecorded,
-      listSource,
-    };
+    return { members, voters: voterIdsOf(members), peerOf, isRecorded, listSource };
   }
 
   /** The peers that a member dials. */

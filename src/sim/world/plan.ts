@@ -166,11 +166,12 @@ export function drawCluster(
 }
 
 /** Three clusters in four have the product's default. */
-function drawFounding(
-  stream: Stream,
-  { safetyMs, faults }: ClusterChanges,
-): ClusterPlan['founding'] {
-  return safetyMs === undefined && faults === undefined && stream.chance(0.75) ? 'all' : 'majority';
+function drawFounding(stream: Stream, changes: ClusterChanges): ClusterPlan['founding'] {
+  return !isCustomized(changes) && stream.chance(0.75) ? 'all' : 'majority';
+}
+
+export function isCustomized({ safetyMs, faults }: ClusterChanges): boolean {
+  return safetyMs !== undefined || faults !== undefined;
 }
 
 /** One cluster in three is grown from fewer members. */

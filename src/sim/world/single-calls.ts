@@ -1,9 +1,10 @@
 import {
   decodeMemberReply,
   encodeMemberRequest,
-  type KvService,
+  type KeyRange,
   type MemberReply,
   type MemberRequest,
+  type Query,
   type Reply,
 } from '../../api/index.ts';
 import type { ClientNetwork } from './client-network.ts';
@@ -27,13 +28,13 @@ interface Route {
 const READ_EVERY_US = 1_000;
 
 /**
- * Makes one call to a member of any role, without a session or stream, as etcd clients do. The call
- * never ends if the request or answer is silently lost.
+ * Sends one command or query to a member of any role, without a stream, as etcd clients do. The
+ * call never ends if the request or answer is silently lost.
  */
 export function callOnce(
   network: ClientNetwork,
   from: Route,
-  call: (service: KvService, reply: Reply) => void,
+  request: Uint8Array | Query,
   done: (end: SingleEnd) => void,
 ): void {
   const { world, stream } = network;
@@ -57,7 +58,8 @@ export function callOnce(
         end({ type: 'answered', answer: answer.slice() });
       };
       try {
-        call(door.etcd, reply);
+        if ('query' in request) door.etcd.read(request, reply);
+        else door.etcd.execute(request, reply);
       } catch (error) {
         door.onDefect(error);
       }
@@ -72,10 +74,12 @@ export function changeOnce(
   request: MemberRequest,
   done: (reply: MemberReply | null) => void,
 ): void {
-  callOnce(
-    network,
-    from,
-    (service, reply) => service.execute(encodeMemberRequest(request), reply),
-    (how) => done(how.type === 'answered' ? decodeMemberReply(how.answer) : null),
+  callOnce(network, from, encodeMemberRequest(request), (how) =>
+    done(how.type === 'answered' ? decodeMemberReply(how.answer) : null),
   );
+}
+
+/** Reads the current keys and values of a range. */
+export function rangeOf(range: KeyRange): Extract<Query['query'], { type: 'range' }> {
+  return { type: 'range', range, limit: null, revision: null, keysOnly: false, countOnly: false };
 }

@@ -56,18 +56,14 @@ export class AdminActor {
   readonly #plan: AccessPlan;
   readonly #parts: AccessParts;
   readonly #stream: Stream;
-  readonly #process: Process;
+  readonly process: Process;
   #stopped = false;
 
   constructor(plan: AccessPlan, parts: AccessParts) {
     this.#plan = plan;
     this.#parts = parts;
     this.#stream = parts.world.stream('admin');
-    this.#process = parts.world.process(AdminActor.place, { offsetMs: 0, rate: 1 });
-  }
-
-  get process(): Process {
-    return this.#process;
+    this.process = parts.world.process(AdminActor.place, { offsetMs: 0, rate: 1 });
   }
 
   start(): void {
@@ -112,7 +108,7 @@ export class AdminActor {
   // ── changes ──────────────────────────────────────────────────────────────────────────────────
 
   #think(): void {
-    this.#later(this.#stream.exponential(this.#plan.meanMs), () => {
+    this.process.clock.setTimer(this.#stream.exponential(this.#plan.meanMs), () => {
       if (this.#stopped) return;
       if (this.#stream.chance(HURRIES)) this.#send(this.#choose(), () => {});
       this.#send(this.#choose(), () => this.#think());
@@ -193,24 +189,16 @@ export class AdminActor {
       isOver = true;
       done(isAnswered);
     };
-    this.#later(PATIENCE_MS, () => end(false));
-    const from = { client: this.#process, place: AdminActor.place, host: this.#stream.pick(hosts) };
-    callOnce(
-      network,
-      from,
-      (service, reply) => service.execute(encodeAuthCommand(command), reply),
-      (how) => {
-        if (how.type !== 'answered') return;
-        const verdict = verdictIn(how.answer);
-        world.trace(AdminActor.place, `${command.type} ${command.name}: ${verdict ?? 'answered'}`);
-        // An auth refusal counts as an answer. An error from the member does not.
-        end(how.answer[0] === encodeAuthCommand(command)[0]);
-      },
-    );
-  }
-
-  #later(delayMs: number, run: () => void): void {
-    this.#process.clock.setTimer(delayMs, run);
+    this.process.clock.setTimer(PATIENCE_MS, () => end(false));
+    const from = { client: this.process, place: AdminActor.place, host: this.#stream.pick(hosts) };
+    const bytes = encodeAuthCommand(command);
+    callOnce(network, from, bytes, (how) => {
+      if (how.type !== 'answered') return;
+      const verdict = verdictIn(how.answer);
+      world.trace(AdminActor.place, `${command.type} ${command.name}: ${verdict ?? 'answered'}`);
+      // An auth refusal counts as an answer. An error from the member does not.
+      end(how.answer[0] === bytes[0]);
+    });
   }
 }
 

@@ -12,7 +12,7 @@ import {
 } from '../../../api/index.ts';
 import { utf8Bytes } from '../../../lib/index.ts';
 import type { Process } from '../../world/process.ts';
-import { callOnce } from '../../world/single-calls.ts';
+import { callOnce, rangeOf } from '../../world/single-calls.ts';
 import type { Stream } from '../../world/streams.ts';
 import type { AccessParts } from './admin-actor.ts';
 import type { AccessWriterPlan } from './plan.ts';
@@ -40,7 +40,7 @@ export class AccessWriter {
   readonly #parts: AccessParts;
   readonly #sent: Sent;
   readonly #stream: Stream;
-  readonly #process: Process;
+  readonly process: Process;
   #session: Omit<SessionRef, 'ackedSeq'> | null = null;
   #pending = 0;
   #stopped = false;
@@ -50,11 +50,7 @@ export class AccessWriter {
     this.#parts = parts;
     this.#sent = sent;
     this.#stream = parts.world.stream(`access ${plan.name}`);
-    this.#process = parts.world.process(plan.name, { offsetMs: 0, rate: 1 });
-  }
-
-  get process(): Process {
-    return this.#process;
+    this.process = parts.world.process(plan.name, { offsetMs: 0, rate: 1 });
   }
 
   /** The number of pending calls. */
@@ -63,7 +59,7 @@ export class AccessWriter {
   }
 
   start(): void {
-    this.#process.clock.setTimer(this.#stream.exponential(this.plan.thinkMs), () => {
+    this.process.clock.setTimer(this.#stream.exponential(this.plan.thinkMs), () => {
       if (!this.#stopped) this.#act();
     });
   }
@@ -79,7 +75,7 @@ export class AccessWriter {
       case 1:
       case 2:
       case 3:
-        return this.#ask({ serializable: this.#stream.chance(0.3), query: this.#query() });
+        return this.#call({ serializable: this.#stream.chance(0.3), query: this.#query() });
       case 4:
       case 5:
         return this.#actInSession();
@@ -196,18 +192,8 @@ export class AccessWriter {
 
   // ── calls ────────────────────────────────────────────────────────────────────────────────────
 
-  #ask(query: Query): void {
-    this.#call(
-      (service, reply) => service.read(query, reply),
-      () => {},
-    );
-  }
-
   #send(command: Command): void {
-    this.#call(
-      (service, reply) => service.execute(encodeCommand(command), reply),
-      (bytes) => this.#learn(command, bytes),
-    );
+    this.#call(encodeCommand(command), (bytes) => this.#learn(command, bytes));
   }
 
   /** Tracks the session's next seq. An uncertain seq is reused for another command. */
@@ -227,7 +213,7 @@ export class AccessWriter {
     this.#session = isOver || seq === 0 ? null : { ...session, seq };
   }
 
-  #call(call: Parameters<typeof callOnce>[2], done: (answer: Uint8Array) => void): void {
+  #call(request: Uint8Array | Query, done?: (answer: Uint8Array) => void): void {
     const { network, hosts } = this.#parts;
     this.#pending++;
     let isOver = false;
@@ -238,19 +224,11 @@ export class AccessWriter {
       this.#pending--;
       this.start();
     };
-    const timer = this.#process.clock.setTimer(this.plan.timeoutMs, end);
-    const from = {
-      client: this.#process,
-      place: this.plan.name,
-      host: this.#stream.pick(hosts),
-    };
-    callOnce(network, from, call, (how) => {
-      if (how.type === 'answered') done(how.answer);
+    const timer = this.process.clock.setTimer(this.plan.timeoutMs, end);
+    const from = { client: this.process, place: this.plan.name, host: this.#stream.pick(hosts) };
+    callOnce(network, from, request, (how) => {
+      if (how.type === 'answered') done?.(how.answer);
       end();
     });
   }
-}
-
-function rangeOf(range: KeyRange): Extract<Query['query'], { type: 'range' }> {
-  return { type: 'range', range, limit: null, revision: null, keysOnly: false, countOnly: false };
 }

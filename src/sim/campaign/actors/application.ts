@@ -25,6 +25,12 @@ export function startProcess({ world, skewMax }: ApplicationParts, name: string,
   return world.process(name, { offsetMs, rate: 1 + stream.between(-skewMax, skewMax) });
 }
 
+/** For a clerk at the place of its process's name, which no planted bug affects. */
+export function plainClerkIo(network: ClientNetwork, process: Process) {
+  const channels = network.channels(process, process.name);
+  return { clock: wakingClock(process, network.world), random: process.random, channels };
+}
+
 export function clerkIo(parts: ApplicationParts, process: Process, channels: ChannelFactory) {
   return {
     // A clerk's timers settle promises.

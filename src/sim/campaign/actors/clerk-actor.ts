@@ -7,7 +7,7 @@ import {
   type Step,
 } from '../../../client/index.ts';
 import { coreOf } from '../../../client/internal.ts';
-import { asError, InvariantViolation, utf8Bytes } from '../../../lib/index.ts';
+import { utf8Bytes } from '../../../lib/index.ts';
 import type { Oracle } from '../../world/observers/oracle.ts';
 import type { Process } from '../../world/process.ts';
 import type { Ending } from '../../world/recording.ts';
@@ -17,7 +17,14 @@ import { isWithheld } from '../access/judge.ts';
 import { judgeDelete, judgeResult, judgeWrite } from '../oracles/answer-judge.ts';
 import type { CallEnd, History } from '../oracles/history.ts';
 import type { ClerkPlan } from '../plan.ts';
-import { type ApplicationParts, clerkIo, inTime, later, startProcess } from './application.ts';
+import {
+  type ApplicationParts,
+  clerkIo,
+  fail,
+  inTime,
+  later,
+  startProcess,
+} from './application.ts';
 import { OldSeqs } from './old-seqs.ts';
 import { STEP_LEASES, StepDraws } from './step-draws.ts';
 
@@ -200,13 +207,7 @@ export class ClerkActor {
 
   #failed(process: Process, clerk: Clerk, error: unknown): void {
     const { world } = this.#parts;
-    if (!(error instanceof KvError)) {
-      const reason = asError(error);
-      const isBug = reason instanceof InvariantViolation;
-      const cause = { cause: reason };
-      world.stop(isBug ? new Violation('clerks do not break', reason.message, cause) : reason);
-      return;
-    }
+    if (!(error instanceof KvError)) return fail(world, 'clerks do not break', error);
     world.trace(process.name, `${error.code}: ${error.message}`);
     this.#oldSeqs.keep(error);
     if (error.code === 'SESSION_STALE' && !isWithheld(error)) {
@@ -451,7 +452,7 @@ function largeChanges(step: number): Step[] {
   }));
 }
 
-function operationOf(kind: RegisterCall, value: string): KvOperation {
+export function operationOf(kind: RegisterCall, value: string): KvOperation {
   switch (kind) {
     case 'get':
       return { type: 'get', output: null };

@@ -8,33 +8,25 @@ import {
   type Query,
   singleKey,
 } from '../../../api/index.ts';
-import type { KvOperation } from '../../../checker/index.ts';
 import { utf8Bytes, utf8String } from '../../../lib/index.ts';
-import type { ClientNetwork } from '../../world/client-network.ts';
 import { callsIn } from '../../world/matrix.ts';
 import type { Process } from '../../world/process.ts';
 import type { Ending } from '../../world/recording.ts';
-import { callOnce, type SingleEnd } from '../../world/single-calls.ts';
+import { callOnce, rangeOf, type SingleEnd } from '../../world/single-calls.ts';
 import type { Stream } from '../../world/streams.ts';
-import type { World } from '../../world/world.ts';
+import type { AccessParts } from '../access/admin-actor.ts';
 import { judgeAnswer } from '../oracles/answer-judge.ts';
 import type { History } from '../oracles/history.ts';
-import type { Replay } from '../oracles/replay.ts';
-import type { EtcdPlan } from '../plan.ts';
+import type { Workload } from '../plan.ts';
+import { operationOf } from './clerk-actor.ts';
 import { StepDraws } from './step-draws.ts';
 
 /** Probability of a put that keeps the value or the lease of its key. */
 const KEEPS = 0.15;
 
 /** State shared by all etcd clients of a run. */
-export interface EtcdParts {
-  readonly world: World;
-  readonly network: ClientNetwork;
+export interface EtcdParts extends AccessParts {
   readonly history: History;
-  /** The replay of the committed log. */
-  readonly replay: Replay;
-  /** Names of all members. */
-  readonly hosts: readonly string[];
   readonly skewMax: number;
 }
 
@@ -54,26 +46,22 @@ interface Asked {
  * uncertain outcome stays uncertain.
  */
 export class EtcdActor {
-  readonly plan: EtcdPlan;
+  readonly plan: Workload;
   readonly #parts: EtcdParts;
   readonly #stream: Stream;
-  readonly #process: Process;
+  readonly process: Process;
   /** The last put of this client that was acknowledged. */
   #written: { readonly name: string; readonly text: string } | null = null;
   #pending = 0;
   #stopped = false;
 
-  constructor(plan: EtcdPlan, parts: EtcdParts) {
+  constructor(plan: Workload, parts: EtcdParts) {
     this.plan = plan;
     this.#parts = parts;
     const { world, skewMax } = parts;
     this.#stream = world.stream(`etcd client ${plan.name}`);
     const rate = 1 + this.#stream.between(-skewMax, skewMax);
-    this.#process = world.process(plan.name, { offsetMs: 0, rate });
-  }
-
-  get process(): Process {
-    return this.#process;
+    this.process = world.process(plan.name, { offsetMs: 0, rate });
   }
 
   /** The number of pending calls. */
@@ -92,7 +80,7 @@ export class EtcdActor {
 
   /** A lane makes one call at a time. */
   #think(lane: string): void {
-    const { clock } = this.#process;
+    const { clock } = this.process;
     clock.setTimer(this.#stream.exponential(this.plan.thinkMs), () => {
       if (!this.#stopped) this.#call(lane, this.#choose(lane));
     });
@@ -144,7 +132,7 @@ export class EtcdActor {
       // Violations found here are reported to the world.
       this.#parts.world.guard(() => end({ ending, output: valueIn(answer), deleted: null }));
     };
-    return { body: rangeOf(key), end: ended };
+    return { body: rangeOf(singleKey(utf8Bytes(key))), end: ended };
   }
 
   #register(lane: string): Asked {
@@ -163,7 +151,7 @@ export class EtcdActor {
     const put = { type: 'put', key, value: utf8Bytes(text), prevKv: false } as const;
     switch (type) {
       case 'get':
-        return { body: rangeOf(name), end: ended };
+        return { body: rangeOf(singleKey(key)), end: ended };
       case 'put':
         return { body: put, end: ended };
       case 'delete':
@@ -204,32 +192,23 @@ export class EtcdActor {
       end(ending, answer);
       this.#think(lane);
     };
-    const timer = this.#process.clock.setTimer(plan.timeoutMs, () => {
+    const timer = this.process.clock.setTimer(plan.timeoutMs, () => {
       network.counters.add('sometimes: etcd client gave up');
       ended('unknown', null);
     });
     for (const call of callsIn(body)) network.onCall(call);
-    const from = { client: this.#process, place: plan.name, host: this.#stream.pick(hosts) };
-    callOnce(
-      network,
-      from,
-      (service, reply) => {
-        if (isQuery(body)) service.read({ serializable, query: body }, reply);
-        else
-          service.execute(
-            encodeCommand({ type: 'operation', session: null, operation: body }),
-            reply,
-          );
-      },
-      (how) => {
-        const answer = how.type === 'answered' ? decodeAnswer(how.answer) : null;
-        const good = answer?.type === 'error' ? null : answer;
-        if (good !== null && keeps !== true) {
-          judgeAnswer(this.#parts.replay, lane, { asked: body, answer: good });
-        }
-        ended(endingOf(how, answer), good);
-      },
-    );
+    const from = { client: this.process, place: plan.name, host: this.#stream.pick(hosts) };
+    const request = isQuery(body)
+      ? { serializable, query: body }
+      : encodeCommand({ type: 'operation', session: null, operation: body });
+    callOnce(network, from, request, (how) => {
+      const answer = how.type === 'answered' ? decodeAnswer(how.answer) : null;
+      const good = answer?.type === 'error' ? null : answer;
+      if (good !== null && keeps !== true) {
+        judgeAnswer(this.#parts.replay, lane, { asked: body, answer: good });
+      }
+      ended(endingOf(how, answer), good);
+    });
   }
 }
 
@@ -243,16 +222,6 @@ function endingOf({ type }: SingleEnd, answer: Answer | null): Ending {
 
 function isQuery(body: Asked['body']): body is Query['query'] {
   return body.type === 'range' || (body.type === 'txn' && body.success.length === 0);
-}
-
-function rangeOf(key: string): Query['query'] {
-  const range = singleKey(utf8Bytes(key));
-  return { type: 'range', range, limit: null, revision: null, keysOnly: false, countOnly: false };
-}
-
-function operationOf(type: 'get' | 'put' | 'txn' | 'delete', value: string): KvOperation {
-  if (type === 'get') return { type, output: null };
-  return type === 'delete' ? { type, deleted: null } : { type: 'put', value };
 }
 
 /** The value of a single-key range, or null if the key is absent. */

@@ -1,7 +1,7 @@
 import { decodeAnswer, encodeCommand, singleKey } from '../../../api/index.ts';
 import { utf8Bytes } from '../../../lib/index.ts';
 import type { Process } from '../../world/process.ts';
-import { callOnce } from '../../world/single-calls.ts';
+import { callOnce, rangeOf } from '../../world/single-calls.ts';
 import type { Stream } from '../../world/streams.ts';
 import type { Stage } from '../stage.ts';
 
@@ -46,15 +46,11 @@ export class Probes {
   mark(host: string, done: () => void): void {
     const operation = { type: 'put', key: MARK, value: MARK, prevKv: false } as const;
     const command = encodeCommand({ type: 'operation', session: null, operation });
-    callOnce(
-      this.#stage.clients,
-      { client: this.#process, place: 'probes', host },
-      (service, reply) => service.execute(command, reply),
-      (how) => {
-        if (how.type === 'answered' && decodeAnswer(how.answer).type === 'put') done();
-        else this.mark(host, done);
-      },
-    );
+    const from = { client: this.#process, place: 'probes', host };
+    callOnce(this.#stage.clients, from, command, (how) => {
+      if (how.type === 'answered' && decodeAnswer(how.answer).type === 'put') done();
+      else this.mark(host, done);
+    });
   }
 
   start(host: string): void {
@@ -76,35 +72,24 @@ export class Probes {
     const sinceMs = this.#listensSinceMs.get(door.process) ?? sentMs;
     this.#listensSinceMs.set(door.process, sinceMs);
     const written = this.#stream.chance(0.5) && this.mayWrite(host) ? `<${++this.#writes}>` : null;
-    callOnce(
-      clients,
-      { client: this.#process, place: 'probes', host },
-      (service, reply) => {
-        if (written === null) service.read({ serializable: false, query: READ }, reply);
-        else service.execute(writeOf(written), reply);
-      },
-      (how) => {
-        const answer = how.type === 'answered' ? decodeAnswer(how.answer) : null;
-        if (answer?.type !== 'txn' && answer?.type !== 'range') return;
-        const isOfFirstLife = answer.type === 'txn' ? answer.succeeded : answer.kvs.length > 0;
-        this.answered.push({
-          host,
-          revision: answer.revision,
-          sentMs,
-          listenedMs: sentMs - sinceMs,
-          isOfFirstLife,
-          written,
-        });
-      },
-    );
+    const from = { client: this.#process, place: 'probes', host };
+    callOnce(clients, from, written === null ? READ : writeOf(written), (how) => {
+      const answer = how.type === 'answered' ? decodeAnswer(how.answer) : null;
+      if (answer?.type !== 'txn' && answer?.type !== 'range') return;
+      const isOfFirstLife = answer.type === 'txn' ? answer.succeeded : answer.kvs.length > 0;
+      this.answered.push({
+        host,
+        revision: answer.revision,
+        sentMs,
+        listenedMs: sentMs - sinceMs,
+        isOfFirstLife,
+        written,
+      });
+    });
   }
 }
 
-const READ = {
-  ...({ type: 'range', range: singleKey(MARK), limit: null, revision: null } as const),
-  keysOnly: false,
-  countOnly: false,
-};
+const READ = { serializable: false, query: rangeOf(singleKey(MARK)) };
 
 /** A put in either branch of a transaction that looks for the mark. */
 function writeOf(text: string): Uint8Array {

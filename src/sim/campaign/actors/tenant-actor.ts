@@ -1,11 +1,11 @@
 import { type Clerk, createClerk, KvError } from '../../../client/index.ts';
 import { asError } from '../../../lib/index.ts';
 import type { ClientNetwork } from '../../world/client-network.ts';
-import { type Process, wakingClock } from '../../world/process.ts';
+import type { Process } from '../../world/process.ts';
 import type { Ending } from '../../world/recording.ts';
 import type { Stream } from '../../world/streams.ts';
 import type { World } from '../../world/world.ts';
-import { later } from './application.ts';
+import { later, plainClerkIo } from './application.ts';
 
 const THINK_MS = 150;
 const TIMEOUT_MS = 5_000;
@@ -36,7 +36,8 @@ export class Tenant {
   readonly #network: ClientNetwork;
   #stopped = false;
 
-  constructor(name: string, { world, network }: { world: World; network: ClientNetwork }) {
+  constructor(name: string, network: ClientNetwork) {
+    const { world } = network;
     this.#name = name;
     this.#world = world;
     this.#network = network;
@@ -45,11 +46,7 @@ export class Tenant {
   }
 
   start(endpoints: readonly string[]): void {
-    const io = {
-      clock: wakingClock(this.#process, this.#world),
-      random: this.#process.random,
-      channels: this.#network.channels(this.#process, this.#name),
-    };
+    const io = plainClerkIo(this.#network, this.#process);
     const session = this.#stream.chance(0.5)
       ? { session: this.#name, refuseExpiredSession: false }
       : {};
@@ -64,10 +61,6 @@ export class Tenant {
   /** Puts nothing more. */
   stop(): void {
     this.#stopped = true;
-  }
-
-  kill(): void {
-    this.#process.kill();
   }
 
   get isIdle(): boolean {

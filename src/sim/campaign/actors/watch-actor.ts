@@ -9,7 +9,7 @@ import type { Oracle } from '../../world/observers/oracle.ts';
 import type { Process } from '../../world/process.ts';
 import type { Stream } from '../../world/streams.ts';
 import { type Watched, WatchJudge, type WatchWish } from '../oracles/watch-judge.ts';
-import type { WatcherPlan } from '../plan.ts';
+import type { Workload } from '../plan.ts';
 import { type ApplicationParts, clerkIo, fail, later, startProcess } from './application.ts';
 
 /** Maximum batches per watch. A watch that has caught up waits for new changes. */
@@ -63,7 +63,7 @@ interface Running {
  * sometimes slowly, and closes it. Watches start at past, current, compacted and future revisions.
  */
 export class WatchActor {
-  readonly plan: WatcherPlan;
+  readonly plan: Workload;
   readonly #parts: WatchParts;
   readonly #stream: Stream;
   #process: Process | null = null;
@@ -79,7 +79,7 @@ export class WatchActor {
   #host: string | null = null;
   #connection = 0;
 
-  constructor(plan: WatcherPlan, parts: WatchParts) {
+  constructor(plan: Workload, parts: WatchParts) {
     this.plan = plan;
     this.#parts = parts;
     this.#stream = parts.world.stream(`watcher ${plan.name}`);

@@ -14,6 +14,15 @@ export interface Bug {
   readonly run?: PlanChanges;
 }
 
+/** A run that is over at once, so that the time goes into the scenario after it. */
+export const BRIEF: PlanChanges = {
+  members: 1,
+  safetyMs: 1_000,
+  faults: [],
+  watchers: 0,
+  holders: 0,
+};
+
 /** True at every `n`th call. */
 export function everyNth(n: number): () => boolean {
   let calls = 0;

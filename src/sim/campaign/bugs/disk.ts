@@ -34,28 +34,13 @@ export const DISK_BUGS: readonly Bug[] = [
   },
   {
     name: 'the name of a new segment is not synced',
-    planted: { disk: (disk) => ({ ...unchanged(disk), syncDirectory: () => Promise.resolve() }) },
+    planted: { disk: (disk) => ({ ...disk, syncDirectory: () => Promise.resolve() }) },
     run: { members: 3, faults: ['powerCut', 'powerCutOfAll'] },
   },
 ];
 
-function unchanged(disk: Disk): Disk {
-  return {
-    makeDirectory: (path) => disk.makeDirectory(path),
-    list: (path) => disk.list(path),
-    open: (path, options) => disk.open(path, options),
-    rename: (from, to) => disk.rename(from, to),
-    remove: (path) => disk.remove(path),
-    syncDirectory: (path) => disk.syncDirectory(path),
-    lock: (directory) => disk.lock(directory),
-  };
-}
-
 function withFiles(disk: Disk, wrap: (file: DiskFile) => DiskFile): Disk {
-  return {
-    ...unchanged(disk),
-    open: async (path, options) => wrap(await disk.open(path, options)),
-  };
+  return { ...disk, open: async (path, options) => wrap(await disk.open(path, options)) };
 }
 
 function writingBy(file: DiskFile, writeDurably: DiskFile['writeDurably']): DiskFile {

@@ -1,29 +1,21 @@
 import type { Bug } from './bug.ts';
+import type { Patch } from './patch.ts';
 
-/** The code that fails a pending command after a leader change. */
-const LEADER_CHANGED = 'pending.refusal === refusal)\n                continue;';
+/** Runs `code` where a pending command is failed after a leader change. */
+function onLeaderChange(code: string): Patch {
+  const find = 'pending.refusal === refusal)\n                continue;';
+  return { file: 'server/member/forwarder.js', find, put: `${find} ${code}` };
+}
 
 /** Bugs in forwarding commands to the leader, planted as patches (see inside.ts). */
 export const FORWARDING_BUGS: readonly Bug[] = [
   {
     name: 'a forwarded command is sent again when the leader changes',
-    patches: [
-      {
-        file: 'server/member/forwarder.js',
-        find: LEADER_CHANGED,
-        put: `${LEADER_CHANGED} { this.#pending.delete(id); this.#tryAgain(pending); continue; }`,
-      },
-    ],
+    patches: [onLeaderChange('{ this.#pending.delete(id); this.#tryAgain(pending); continue; }')],
   },
   {
     name: 'a forwarded command is reported as not applied when the leader changes',
-    patches: [
-      {
-        file: 'server/member/forwarder.js',
-        find: LEADER_CHANGED,
-        put: `${LEADER_CHANGED} { this.#end(id, refusals.noLeader); continue; }`,
-      },
-    ],
+    patches: [onLeaderChange('{ this.#end(id, refusals.noLeader); continue; }')],
   },
   {
     name: 'a forwarded command is never answered when its answer is lost',
@@ -33,11 +25,7 @@ export const FORWARDING_BUGS: readonly Bug[] = [
         find: 'if (deadlineMs <= nowMs)',
         put: 'if (false)',
       },
-      {
-        file: 'server/member/forwarder.js',
-        find: LEADER_CHANGED,
-        put: `${LEADER_CHANGED} continue;`,
-      },
+      onLeaderChange('continue;'),
     ],
   },
   {

@@ -1,26 +1,21 @@
-import type { FounderLoss, PlanChanges } from '../plan.ts';
-import type { Bug } from './bug.ts';
+import type { PlanChanges } from '../plan.ts';
+import { BRIEF, type Bug } from './bug.ts';
+import { VOTE_FLOOR } from './losses.ts';
 
 const SEEK = 'member/seeking/seek.js';
 const PLACE = 'member/seeking/place.js';
 const RECOVER = 'server/recovery/recover.js';
 const OLDER_LIFE = 'server/membership/older-life.js';
 
-/** A run that is over at once, so that the time goes into the scenario after it. */
-const BRIEF: PlanChanges = { members: 1, safetyMs: 1_000, faults: [], watchers: 0, holders: 0 };
 /** A cluster grown from one founder, whose members lose their disks. */
 const GROWN: PlanChanges = { members: 3, founders: 1, safetyMs: 30_000, faults: ['wipeDisk'] };
-
-function after(founderLoss: FounderLoss): PlanChanges {
-  return { ...BRIEF, founderLoss };
-}
 
 /** Mistakes that turn one cluster into two (decision 0015). Patches, as in inside.ts. */
 export const FOUNDER_BUGS: readonly Bug[] = [
   {
     name: 'an empty founder founds without listening for callers',
     patches: [{ file: SEEK, find: 'overhear === null', put: 'true' }],
-    run: after('othersRun'),
+    run: { ...BRIEF, founderLoss: 'othersRun' },
   },
   {
     name: 'an empty founder takes a cluster that lists it for new',
@@ -36,7 +31,7 @@ export const FOUNDER_BUGS: readonly Bug[] = [
         put: 'false',
       },
     ],
-    run: after('staleCaller'),
+    run: { ...BRIEF, founderLoss: 'staleCaller' },
   },
   {
     name: 'an empty founder returns without a floor',
@@ -52,40 +47,36 @@ export const FOUNDER_BUGS: readonly Bug[] = [
   {
     name: 'an empty founder elects itself, because its new log begins with it as the only voter',
     patches: [
-      {
-        file: 'raft/election.js',
-        find: 'return rejoinFloorTerm !== null && log.lastTerm <= rejoinFloorTerm;',
-        put: 'return log.lastTerm > 0 && log.lastTerm <= (rejoinFloorTerm ?? 0);',
-      },
+      { ...VOTE_FLOOR, put: 'return log.lastTerm > 0 && log.lastTerm <= (rejoinFloorTerm ?? 0);' },
     ],
     run: GROWN,
   },
   {
     name: 'an empty founder ignores the cluster that its directory has noted',
     patches: [{ file: PLACE, find: 'return noted === null ||', put: 'return true ||' }],
-    run: after('othersStop'),
+    run: { ...BRIEF, founderLoss: 'othersStop' },
   },
   {
     name: 'an empty founder of two votes in a cluster that has grown',
     patches: [
       { file: 'server/membership/blank-founder.js', find: 'if (!isBlank)', put: 'if (true)' },
     ],
-    run: after('othersDown'),
+    run: { ...BRIEF, founderLoss: 'othersDown' },
   },
   {
     name: 'a majority of empty founders is enough in spite of --founding all',
     patches: [{ file: 'member/start/floor.js', find: "if (rule === 'all')", put: 'if (false)' }],
-    run: after('othersDown'),
+    run: { ...BRIEF, founderLoss: 'othersDown' },
   },
   {
     name: 'a second life is not suspended',
     patches: [{ file: OLDER_LIFE, find: 'return this.#claim !== null ||', put: 'return' }],
-    run: after('othersDown'),
+    run: { ...BRIEF, founderLoss: 'othersDown' },
   },
   {
     name: 'a second life is discarded although a client has written',
     patches: [{ file: OLDER_LIFE, find: 'revision === FIRST_REVISION && ', put: '' }],
-    run: after('othersCutOff'),
+    run: { ...BRIEF, founderLoss: 'othersCutOff' },
   },
   {
     name: 'a second life that has grown is suspended by a leftover member',
@@ -96,7 +87,7 @@ export const FOUNDER_BUGS: readonly Bug[] = [
         put: 'false',
       },
     ],
-    run: after('movedOn'),
+    run: { ...BRIEF, founderLoss: 'movedOn' },
   },
   {
     name: 'a second life from a restore is suspended by a leftover member',

@@ -1,4 +1,11 @@
 import type { Bug } from './bug.ts';
+import type { Patch } from './patch.ts';
+
+const DEPOSED_UNNOTICED: Patch = {
+  file: 'replica/replica.js',
+  find: 'if (this.#leads && !leads) {',
+  put: 'if (false) {',
+};
 
 /**
  * Bugs in functions that cannot be replaced from outside. They are planted by editing a copy of the
@@ -35,22 +42,14 @@ export const INSIDE_BUGS: readonly Bug[] = [
         find: 'assert(entry.waiters.length === applied.answers.length,',
         put: 'assert(true,',
       },
-      {
-        file: 'replica/replica.js',
-        find: 'if (this.#leads && !leads) {',
-        put: 'if (false) {',
-      },
+      DEPOSED_UNNOTICED,
     ],
     run: { members: 3, faults: ['isolate', 'oneWay', 'partial', 'behead'] },
   },
   {
     name: 'waiting callers get no answer when leadership is lost',
     patches: [
-      {
-        file: 'replica/replica.js',
-        find: 'if (this.#leads && !leads) {',
-        put: 'if (false) {',
-      },
+      DEPOSED_UNNOTICED,
       {
         file: 'replica/parked.js',
         find: "return refuse(entry, { type: 'leadershipLost', leader: null });",

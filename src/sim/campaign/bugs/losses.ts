@@ -1,17 +1,17 @@
-import type { PlanChanges, Revert } from '../plan.ts';
-import type { Bug } from './bug.ts';
+import { BRIEF, type Bug } from './bug.ts';
 import type { Patch } from './patch.ts';
+
+/** The code that keeps a member without its promises from voting. */
+export const VOTE_FLOOR = {
+  file: 'raft/election.js',
+  find: 'return rejoinFloorTerm !== null && log.lastTerm <= rejoinFloorTerm;',
+};
 
 const UNCHECKED: Patch = {
   file: 'raft/step.js',
   find: '!fitsHistory(state, message)',
   put: 'false',
 };
-
-/** A run that is over at once, so that the time goes into the revert after it. */
-function after(revert: Revert): PlanChanges {
-  return { members: 1, safetyMs: 1_000, faults: [], watchers: 0, holders: 0, revert };
-}
 
 /**
  * Mistakes of members that have lost a disk, or got an old one back (decision 0007). Patches, as in
@@ -30,23 +30,11 @@ export const LOSS_BUGS: readonly Bug[] = [
   },
   {
     name: 'a member that lost its disk votes before it is brought up',
-    patches: [
-      {
-        file: 'raft/election.js',
-        find: 'return rejoinFloorTerm !== null && log.lastTerm <= rejoinFloorTerm;',
-        put: 'return false;',
-      },
-    ],
+    patches: [{ ...VOTE_FLOOR, put: 'return false;' }],
   },
   {
     name: 'any entry is enough to vote again after a disk was lost',
-    patches: [
-      {
-        file: 'raft/election.js',
-        find: 'return rejoinFloorTerm !== null && log.lastTerm <= rejoinFloorTerm;',
-        put: 'return rejoinFloorTerm !== null && log.lastTerm === 0;',
-      },
-    ],
+    patches: [{ ...VOTE_FLOOR, put: 'return rejoinFloorTerm !== null && log.lastTerm === 0;' }],
   },
   {
     name: 'the floor is forgotten when a member that lost its disk starts once more',
@@ -119,7 +107,7 @@ export const LOSS_BUGS: readonly Bug[] = [
   {
     name: 'messages of another history reach the assertions',
     patches: [UNCHECKED],
-    run: after('all'),
+    run: { ...BRIEF, revert: 'all' },
   },
   {
     name: 'an older copy forgets that it has noticed',
@@ -130,7 +118,7 @@ export const LOSS_BUGS: readonly Bug[] = [
         put: "if (finding === 'diverged') await writeFinding(place, finding);",
       },
     ],
-    run: after('noticed'),
+    run: { ...BRIEF, revert: 'noticed' },
   },
   {
     name: 'the record of an older copy is not synced',
@@ -141,12 +129,12 @@ export const LOSS_BUGS: readonly Bug[] = [
         put: 'await writeMarker({ open: (...all) => disk.open(...all), syncDirectory() {} },',
       },
     ],
-    run: after('noticed'),
+    run: { ...BRIEF, revert: 'noticed' },
   },
   {
     name: 'a waiting member lets restarted ones campaign first',
     patches: [{ file: 'raft/raft.js', find: 'campaignSoon(this.#state, memberId);', put: ';' }],
-    run: after('leaderless'),
+    run: { ...BRIEF, revert: 'leaderless' },
   },
   {
     name: 'a diverged member is repaired like a damaged one',
@@ -164,18 +152,18 @@ export const LOSS_BUGS: readonly Bug[] = [
           " return await place.disk.remove(place.directory + '/wal/OLDER_COPY'); assert(true,",
       },
     ],
-    run: after('all'),
+    run: { ...BRIEF, revert: 'all' },
   },
   {
     name: 'a snapshot replaces another history unchecked',
     patches: [{ file: 'replica/state-keeper.js', find: 'wal.termStarts ?? []', put: '[]' }],
-    run: after('all'),
+    run: { ...BRIEF, revert: 'all' },
   },
   {
     name: 'a majority stops for a leader of another history',
     patches: [
       { file: 'raft/history.js', find: 'DISPUTE_TIMEOUTS = 5', put: 'DISPUTE_TIMEOUTS = 0' },
     ],
-    run: after('all'),
+    run: { ...BRIEF, revert: 'all' },
   },
 ];

@@ -6,15 +6,17 @@ const RUN = { members: 3, faults: ['changeMembers', 'behead', 'kill'] } as const
 /** Some followers answer much later than others. */
 const SLOW = { members: 3, faults: ['changeMembers', 'slowLink'], safetyMs: 60_000 } as const;
 
+/** The two reasons for which a leader may not change the members yet. */
+const CHANGE_BARRED = {
+  file: 'raft/membership.js',
+  find: 'state.log.confIndex > state.log.commitIndex || !hasCommittedInTerm(state)',
+};
+
 export const MEMBER_BUGS: readonly Bug[] = [
   {
     name: 'a leader changes the members before it has committed anything (Raft, 2015)',
     patches: [
-      {
-        file: 'raft/membership.js',
-        find: 'state.log.confIndex > state.log.commitIndex || !hasCommittedInTerm(state)',
-        put: 'state.log.confIndex > state.log.commitIndex',
-      },
+      { ...CHANGE_BARRED, put: 'state.log.confIndex > state.log.commitIndex' },
       {
         file: 'member/core.js',
         find: 'leads() && facts.appliedTerm() === replica.term',
@@ -25,13 +27,7 @@ export const MEMBER_BUGS: readonly Bug[] = [
   },
   {
     name: 'a change of the members follows one that is not committed',
-    patches: [
-      {
-        file: 'raft/membership.js',
-        find: 'state.log.confIndex > state.log.commitIndex || !hasCommittedInTerm(state)',
-        put: '!hasCommittedInTerm(state)',
-      },
-    ],
+    patches: [{ ...CHANGE_BARRED, put: '!hasCommittedInTerm(state)' }],
     run: RUN,
   },
   {

@@ -39,7 +39,7 @@ export const MESSAGE_BUGS: readonly Bug[] = [
   },
   {
     name: 'a vote that comes twice counts twice',
-    planted: { handlers: countingTwice },
+    planted: { handlers: (handlers) => hearing(handlers, countingTwice) },
     run: { members: 5 },
   },
 ];
@@ -48,37 +48,29 @@ type Change = (message: Message) => Message | null;
 
 function sending(transport: Transport, change: Change): Transport {
   return {
-    address: transport.address,
+    ...transport,
     send: (messages) => transport.send(messages.map(change).filter((message) => message !== null)),
-    sendBulk: (message) => transport.sendBulk(message),
-    peerInfo: (memberId) => transport.peerInfo(memberId),
-    lineageOf: (memberId) => transport.lineageOf(memberId),
-    setLineage: (lineage) => transport.setLineage(lineage),
-    connectedPeers: () => transport.connectedPeers(),
-    dialledPeers: () => transport.dialledPeers(),
-    callingPeers: () => transport.callingPeers(),
-    probe: (peer, done) => transport.probe(peer, done),
-    setPeers: (peers) => transport.setPeers(peers),
-    close: () => transport.close(),
   };
 }
 
-function hearing(handlers: TransportHandlers, change: Change): TransportHandlers {
+function hearing(
+  handlers: TransportHandlers,
+  change: (message: Message) => Message | Message[],
+): TransportHandlers {
   return {
     onMessage(message) {
-      const changed = change(message);
-      if (changed !== null) handlers.onMessage(changed);
+      for (const changed of [change(message)].flat()) handlers.onMessage(changed);
     },
     onBulk: (message) => handlers.onBulk(message),
     onUnreachable: (memberId) => handlers.onUnreachable(memberId),
   };
 }
 
-function without(type: Message['type']): Change {
+export function without(type: Message['type']): Change {
   return (message) => (message.type === type ? null : message);
 }
 
-function grantingAll(message: Message): Message {
+export function grantingAll(message: Message): Message {
   return message.type === 'requestVoteReply' ? { ...message, granted: true } : message;
 }
 
@@ -97,7 +89,7 @@ function acceptingAll(message: Message): Message {
   return { type, from, to, term, accepted: true, matchIndex: prevLogIndex };
 }
 
-function damaging(): Change {
+function damaging(): (message: Message) => Message {
   const isDue = everyNth(30);
   return (message) => {
     if (message.type !== 'appendEntries' || message.entries.length === 0 || !isDue()) {
@@ -126,14 +118,7 @@ function neighbour({ from, to }: Message): MemberId {
   return next;
 }
 
-function countingTwice(handlers: TransportHandlers): TransportHandlers {
-  return {
-    onMessage(message) {
-      handlers.onMessage(message);
-      const isVote = message.type === 'requestVoteReply' || message.type === 'preVoteReply';
-      if (isVote) handlers.onMessage({ ...message, from: neighbour(message) });
-    },
-    onBulk: (message) => handlers.onBulk(message),
-    onUnreachable: (memberId) => handlers.onUnreachable(memberId),
-  };
+function countingTwice(message: Message): Message[] {
+  const isVote = message.type === 'requestVoteReply' || message.type === 'preVoteReply';
+  return isVote ? [message, { ...message, from: neighbour(message) }] : [message];
 }

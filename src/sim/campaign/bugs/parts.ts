@@ -1,13 +1,12 @@
 import type { Composition } from '../plan.ts';
-import type { Bug } from './bug.ts';
+import { BRIEF, type Bug } from './bug.ts';
 import type { Patch } from './patch.ts';
 
 const PARTS = 'member/start/directory-parts.js';
 
 /** The run before the composition is over at once. */
 function bug(name: string, composition: Composition, patch: Patch): Bug {
-  const run = { members: 1, safetyMs: 1_000, faults: [], watchers: 0, holders: 0, composition };
-  return { name, patches: [patch], run };
+  return { name, patches: [patch], run: { ...BRIEF, composition } };
 }
 
 /** Mistakes with a directory whose parts are from different times or histories. */

@@ -1,6 +1,7 @@
 import { type Message, Raft, type ReadState, type Ready } from '../../../raft/index.ts';
 import { replacing, together } from '../../world/replacing.ts';
 import type { Bug } from './bug.ts';
+import { grantingAll, without } from './messages.ts';
 
 /** Bugs in the consensus core and its driver. */
 export const RAFT_BUGS: readonly Bug[] = [
@@ -23,7 +24,7 @@ export const RAFT_BUGS: readonly Bug[] = [
   },
   {
     name: 'a refused vote counts',
-    planted: { substitute: () => changingStep(countingRefusals) },
+    planted: { substitute: () => changingStep(grantingAll) },
   },
   {
     name: 'votes go to candidates whose log is behind',
@@ -75,7 +76,7 @@ export const RAFT_BUGS: readonly Bug[] = [
   },
   {
     name: 'followers do not answer heartbeats',
-    planted: { substitute: () => changingStep((_, message) => without(message)) },
+    planted: { substitute: () => changingStep(without('heartbeatReply')) },
   },
 ];
 
@@ -93,13 +94,13 @@ function changingReady(change: ReadyChange): () => void {
 }
 
 /** `change` may alter or drop a message. */
-function changingStep(change: (raft: Raft, message: Message) => Message | null): () => void {
+function changingStep(change: (message: Message, raft: Raft) => Message | null): () => void {
   return replacing(
     Raft.prototype,
     'step',
     (original) =>
       function (this: Raft, message: Message) {
-        const changed = change(this, message);
+        const changed = change(message, this);
         if (changed !== null) original.call(this, changed);
       },
   );
@@ -129,16 +130,12 @@ function keepingConflicts(): ReadyChange {
   };
 }
 
-function countingRefusals(_: Raft, message: Message): Message {
-  return message.type === 'requestVoteReply' ? { ...message, granted: true } : message;
-}
-
-function praisingCandidates(_: Raft, message: Message): Message {
+function praisingCandidates(message: Message): Message {
   if (message.type !== 'requestVote' && message.type !== 'preVote') return message;
   return { ...message, lastLogIndex: 2 ** 40, lastLogTerm: message.term - 1 };
 }
 
-function countingOldAnswers(raft: Raft, message: Message): Message {
+function countingOldAnswers(message: Message, raft: Raft): Message {
   switch (message.type) {
     case 'requestVoteReply':
     case 'appendEntriesReply':
@@ -149,13 +146,9 @@ function countingOldAnswers(raft: Raft, message: Message): Message {
   }
 }
 
-function obeyingDeposed(raft: Raft, message: Message): Message {
+function obeyingDeposed(message: Message, raft: Raft): Message {
   const isOld = message.type === 'appendEntries' && message.term < raft.term;
   return isOld && raft.role === 'follower' ? { ...message, term: raft.term } : message;
-}
-
-function without(message: Message): Message | null {
-  return message.type === 'heartbeatReply' ? null : message;
 }
 
 /** Imitates a leader that sends its own commit index, which the follower caps at its log end. */
@@ -167,7 +160,7 @@ function committingByHeartbeat(): () => void {
         message.type === 'heartbeat' ? { ...message, commitIndex: raft.commitIndex } : message,
       ),
     })),
-    changingStep((raft, message) =>
+    changingStep((message, raft) =>
       message.type === 'heartbeat'
         ? { ...message, commitIndex: Math.min(message.commitIndex, raft.lastIndex) }
         : message,

@@ -83,6 +83,7 @@ export const CLIENT_BUGS: readonly Bug[] = [
 function forgettingSessions(service: KvService): KvService {
   const seen = new Set<string>();
   return {
+    ...service,
     execute(bytes, reply) {
       const command = decodeCommand(bytes);
       if (command.type !== 'operation' || command.session === null) {
@@ -96,43 +97,38 @@ function forgettingSessions(service: KvService): KvService {
         reply(answer);
       });
     },
-    read: (query, reply) => service.read(query, reply),
-    status: () => service.status(),
   };
 }
 
 function answeringUnheard(service: KvService): KvService {
   let commands = 0;
   return {
+    ...service,
     execute(bytes, reply) {
       const command = decodeCommand(bytes);
       const isAppend = command.type === 'operation' && command.operation.type === 'append';
       if (!isAppend || ++commands % 20 !== 0) return service.execute(bytes, reply);
       reply(encodeAnswer({ type: 'append', revision: 2, valueBytes: 1 }));
     },
-    read: (query, reply) => service.read(query, reply),
-    status: () => service.status(),
   };
 }
 
 function readingLocally(service: KvService): KvService {
   return {
-    execute: (command, reply) => service.execute(command, reply),
+    ...service,
     read: ({ query }, reply) => service.read({ query, serializable: true }, reply),
-    status: () => service.status(),
   };
 }
 
 function resumingEarly(service: KvService): KvService {
   return {
+    ...service,
     execute: (command, reply) =>
       service.execute(command, (bytes) => {
         const answer = decodeAnswer(bytes);
         if (answer.type !== 'openSession' || answer.lastSeq === 0) return reply(bytes);
         reply(encodeAnswer({ ...answer, lastSeq: answer.lastSeq - 1, lastAnswer: null }));
       }),
-    read: (query, reply) => service.read(query, reply),
-    status: () => service.status(),
   };
 }
 

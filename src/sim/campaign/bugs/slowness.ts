@@ -1,7 +1,5 @@
-import type { PlanChanges, Slowness } from '../plan.ts';
-import type { Bug } from './bug.ts';
-
-const BRIEF: PlanChanges = { members: 1, safetyMs: 1_000, faults: [], watchers: 0, holders: 0 };
+import type { Slowness } from '../plan.ts';
+import { BRIEF, type Bug } from './bug.ts';
 
 function bug(name: string, slowness: Slowness, file: string, [find, put]: [string, string]): Bug {
   return { name, patches: [{ file, find, put }], run: { ...BRIEF, slowness } };

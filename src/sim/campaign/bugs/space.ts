@@ -1,8 +1,6 @@
-import type { PlanChanges } from '../plan.ts';
-import type { Bug } from './bug.ts';
+import { BRIEF, type Bug } from './bug.ts';
 
 const PLAN = 'server/upkeep/plan-space.js';
-const BRIEF: PlanChanges = { members: 1, safetyMs: 1_000, faults: [], watchers: 0, holders: 0 };
 
 /** Mistakes in compaction, and those by which a hold on history costs a write (decision 0024). */
 export const SPACE_BUGS: readonly Bug[] = [

@@ -112,7 +112,7 @@ const withoutDeletions: PageChange = (request, read) => {
 
 function countingOn(service: KvService): KvService {
   return {
-    execute: (command, reply) => service.execute(command, reply),
+    ...service,
     read: (query, reply) =>
       service.read(query, (bytes) => {
         const answer = decodeAnswer(bytes);
@@ -120,17 +120,15 @@ function countingOn(service: KvService): KvService {
         const isQuiet = answer.type === 'changes' && answer.events.length === 0;
         reply(isWaiting && isQuiet ? encodeAnswer({ ...answer, next: answer.next + 1 }) : bytes);
       }),
-    status: () => service.status(),
   };
 }
 
 function beginningLocally(service: KvService): KvService {
   return {
-    execute: (command, reply) => service.execute(command, reply),
+    ...service,
     read: (query, reply) => {
       const isBeginning = query.query.type === 'changes' && query.query.from === null;
       return service.read(isBeginning ? { ...query, serializable: true } : query, reply);
     },
-    status: () => service.status(),
   };
 }

@@ -1,6 +1,6 @@
 import type { MemberId } from '../../../raft/index.ts';
 import type { Harm, Scheduler } from '../../world/faults/faults.ts';
-import { linksOf } from '../../world/links.ts';
+import { cutLinks, linksOf } from '../../world/links.ts';
 import type { FaultPlan } from '../../world/plan.ts';
 import type { SimMember } from '../../world/sim-member.ts';
 import type { Stream } from '../../world/streams.ts';
@@ -57,15 +57,11 @@ function fell(
   scheduler: Scheduler,
   { leader, stream }: { readonly leader: SimMember; readonly stream: Stream },
 ): void {
-  const { peers } = stage;
   if (stream.chance(0.5)) {
     leader.crash({ type: 'kill' });
     leader.restartAfter(stream.between(10, 500));
     return;
   }
   const links = linksOf(stage, leader, stream.pick(['outgoing', 'incoming', 'all'] as const));
-  for (const [from, to] of links) peers.cut(from.id, to.id);
-  scheduler.later(stream.between(100, 3_000), () => {
-    for (const [from, to] of links) peers.restore(from.id, to.id);
-  });
+  scheduler.later(stream.between(100, 3_000), cutLinks(stage, links));
 }

@@ -1,7 +1,7 @@
 import type { MemberId, Message } from '../../../raft/index.ts';
 import type { Harm, Inject, Scheduler } from '../../world/faults/faults.ts';
 import { CRASHES, MachineFaults, ms } from '../../world/faults/machines.ts';
-import { linksOf } from '../../world/links.ts';
+import { cutLinks, linksOf } from '../../world/links.ts';
 import type { SnapshotPhase } from '../../world/observers/snapshot-watch.ts';
 import type { FaultKind, FaultPlan } from '../../world/plan.ts';
 import type { Device } from '../../world/sim-disk.ts';
@@ -22,13 +22,8 @@ const ROLLBACK_TRIES = 50;
 const ROLLBACK_RETRY_MS = 20;
 const DAY_MS = 24 * 60 * 60 * 1_000;
 
-/** Returns the injector of all fault kinds for a stage. */
-export function injectorOf(stage: Stage, scheduler: Scheduler): Inject {
-  const injector = new Injector(stage, scheduler);
-  return (fault, stream) => injector.inject(fault, stream);
-}
-
-class Injector {
+/** Injects all kinds of faults into a stage. */
+export class Injector {
   readonly #stage: Stage;
   readonly #scheduler: Scheduler;
   readonly #operator: Operator;
@@ -41,7 +36,7 @@ class Injector {
     this.#operator = new Operator(stage, (delayMs, run) => scheduler.later(delayMs, run));
   }
 
-  inject(fault: FaultPlan, stream: Stream): Harm | null {
+  readonly inject: Inject = (fault, stream) => {
     const { kind } = fault;
     switch (kind) {
       case 'damage':
@@ -81,7 +76,7 @@ class Injector {
       default:
         return this.#machines.inject(fault, stream);
     }
-  }
+  };
 
   #preventLeaders(stream: Stream): Harm {
     const { replay, counters, plan } = this.#stage;
@@ -208,15 +203,12 @@ class Injector {
    * another leader sends a snapshot. Isolating a follower for a long time triggers the transfer.
    */
   #disturb(fault: FaultPlan, stream: Stream): Harm | null {
-    const { members, world, peers, snapshotWatchers } = this.#stage;
+    const { members, world, snapshotWatchers } = this.#stage;
     if (members.length < 3) return null;
     const cutMs = fault.durationMs + stream.exponential(fault.durationMs);
     const laggard = stream.pick(members);
     const links = linksOf(this.#stage, laggard, 'all');
-    for (const [from, to] of links) peers.cut(from.id, to.id);
-    this.#scheduler.later(cutMs, () => {
-      for (const [from, to] of links) peers.restore(from.id, to.id);
-    });
+    this.#scheduler.later(cutMs, cutLinks(this.#stage, links));
     const watch = (id: MemberId, phase: SnapshotPhase): void => {
       const receiver = members.find((member) => member.id === id);
       if (receiver === undefined || stream.chance(0.4)) return;

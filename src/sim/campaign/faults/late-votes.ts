@@ -1,6 +1,6 @@
 import type { MemberId, Message } from '../../../raft/index.ts';
 import type { Harm, Scheduler } from '../../world/faults/faults.ts';
-import type { SimMember } from '../../world/sim-member.ts';
+import { cutLinks } from '../../world/links.ts';
 import type { Stream } from '../../world/streams.ts';
 import type { Stage } from '../stage.ts';
 
@@ -17,6 +17,11 @@ export function delayVotes(stage: Stage, scheduler: Scheduler, stream: Stream): 
   const silenceMs = electionTimeoutMs * stream.between(3, 8);
   const lastsMs = electionTimeoutMs * stream.between(10, 30);
   const kept: { readonly candidate: MemberId; readonly term: number; send(): void }[] = [];
+  /** Drops a member's outgoing messages for a while. */
+  const silence = (id: MemberId): void => {
+    const outgoing = members.filter((to) => to.id !== id).map((to) => [{ id }, to] as const);
+    scheduler.later(silenceMs, cutLinks(stage, outgoing));
+  };
   const stopKeeping = (): void => {
     peers.keepers.delete(keeps);
     for (const { send } of kept) send();
@@ -30,25 +35,12 @@ export function delayVotes(stage: Stage, scheduler: Scheduler, stream: Stream): 
     const { from, term } = message;
     if (!kept.some((vote) => vote.candidate === from && vote.term < term)) return false;
     stopKeeping();
-    silence(stage, from, (restore) => scheduler.later(silenceMs, restore));
+    silence(from);
     return false;
   };
   peers.keepers.add(keeps);
   stage.world.after(lastsMs, '', () => peers.keepers.has(keeps) && stopKeeping());
   // Nobody votes while there is a leader.
-  silence(stage, leader.id, (restore) => scheduler.later(silenceMs, restore));
+  silence(leader.id);
   return { what: `${leader.name} is muted, and votes come an election late`, lastsMs };
-}
-
-/** Drops a member's outgoing messages until it is restored. */
-function silence(
-  { members, peers }: Stage,
-  id: MemberId,
-  restoreLater: (restore: () => void) => void,
-): void {
-  const others: SimMember[] = members.filter((member) => member.id !== id);
-  for (const other of others) peers.cut(id, other.id);
-  restoreLater(() => {
-    for (const other of others) peers.restore(id, other.id);
-  });
 }

@@ -4,6 +4,7 @@ import { SNAPSHOT_LIMITS } from '../../../replica/index.ts';
 import type { SimMember } from '../../world/sim-member.ts';
 import type { Stream } from '../../world/streams.ts';
 import { Violation } from '../../world/violation.ts';
+import { plainClerkIo } from '../actors/application.ts';
 import { handOversMax } from '../preference.ts';
 import type { Stage } from '../stage.ts';
 import { isLastingQuorum } from './quorums.ts';
@@ -193,11 +194,6 @@ async function replaceLost({ world, members }: Stage): Promise<void> {
 export async function readEverything(stage: Stage, limitMs: number): Promise<Map<string, string>> {
   const { world, observer } = stage;
   const process = world.process('observer', { offsetMs: 0, rate: 1 });
-  const moving = (run: () => void) => () => {
-    world.movePromises();
-    run();
-  };
-  const { clock, random } = process;
   const values = new Map<string, string>();
   let finished = false;
   const read = async (clerk: Clerk): Promise<void> => {
@@ -205,18 +201,8 @@ export async function readEverything(stage: Stage, limitMs: number): Promise<Map
     for (const { key, value } of entries) values.set(key, value);
     finished = true;
   };
-  const io = {
-    clock: {
-      nowMs: () => clock.nowMs(),
-      wallMs: () => clock.wallMs(),
-      setTimer: (delayMs: number, run: () => void) => clock.setTimer(delayMs, moving(run)),
-      defer: (run: () => void) => clock.defer(moving(run)),
-    },
-    random,
-    channels: observer.network.channels(process, 'observer'),
-  };
   world.movePromises();
-  createClerk({ endpoints: observer.endpoints }, io)
+  createClerk({ endpoints: observer.endpoints }, plainClerkIo(observer.network, process))
     .then(read)
     .catch((error: unknown) => {
       const reason = asError(error).message;

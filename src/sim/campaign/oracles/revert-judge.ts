@@ -2,6 +2,7 @@ import { decodeAnswer, prefixRange } from '../../../api/index.ts';
 import { utf8Bytes } from '../../../lib/index.ts';
 import { LifeOracle } from '../../world/observers/life-oracle.ts';
 import type { SimMember } from '../../world/sim-member.ts';
+import { rangeOf } from '../../world/single-calls.ts';
 import { Violation } from '../../world/violation.ts';
 import type { Probes } from '../actors/probes.ts';
 import type { Stage } from '../stage.ts';
@@ -58,12 +59,10 @@ export class RevertJudge {
 
 /** The probes' keys in a running member's own state. */
 export async function keysAt({ world }: Stage, at: SimMember): Promise<ReadonlySet<string>> {
-  const range = prefixRange(utf8Bytes('<'));
-  const all = { limit: null, revision: null, keysOnly: true, countOnly: false };
+  const query = { ...rangeOf(prefixRange(utf8Bytes('<'))), keysOnly: true };
   const answers: ReturnType<typeof decodeAnswer>[] = [];
-  at.member?.service.read(
-    { serializable: true, query: { type: 'range', range, ...all } },
-    (bytes) => answers.push(decodeAnswer(bytes)),
+  at.member?.service.read({ serializable: true, query }, (bytes) =>
+    answers.push(decodeAnswer(bytes)),
   );
   await world.run(READ_WITHIN_MS, () => answers.length > 0);
   const [answer] = answers;

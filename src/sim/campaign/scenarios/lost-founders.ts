@@ -1,5 +1,4 @@
-import { asError } from '../../../lib/index.ts';
-import { linksOf } from '../../world/links.ts';
+import { cutLinks, linksOf } from '../../world/links.ts';
 import type { SimMember } from '../../world/sim-member.ts';
 import { Stream } from '../../world/streams.ts';
 import { Violation } from '../../world/violation.ts';
@@ -8,7 +7,7 @@ import { type Probed, Probes } from '../actors/probes.ts';
 import { readEverything } from '../oracles/liveness.ts';
 import type { FounderLoss, Plan } from '../plan.ts';
 import type { Stage } from '../stage.ts';
-import { type Replaced, type SequelOptions, setSequel } from './replacement.ts';
+import { playSequel, type Replaced, type SequelOptions, setSequel } from './replacement.ts';
 import {
   addMember,
   awaitStep,
@@ -17,6 +16,8 @@ import {
   lifeOf,
   recordAt,
   STEP_WITHIN_MS,
+  startCluster,
+  voterCountAt,
 } from './sequel-steps.ts';
 
 /** The founders are alone for this long, which is enough to begin a life. */
@@ -55,18 +56,8 @@ export async function loseFounders(
   const founding = new Stream(plan.seed, 'plan founding').pick(['majority', 'all'] as const);
   const { members, founders } = shape;
   const stage = setSequel({ ...plan, members, founders, founding }, options);
-  const probes = new Probes(stage);
-  let failure: Error | null = null;
-  try {
-    await new Loss(stage, probes, shape).run(kind);
-    stage.counters.add(`sometimes: founders lost their disks (${kind})`);
-  } catch (error) {
-    failure = asError(error);
-    stage.world.trace('world', failure.message);
-  }
-  for (const member of stage.members) member.process?.kill();
-  probes.stop();
-  return { stage, failure };
+  const loss = new Loss(stage, new Probes(stage), shape);
+  return await playSequel(stage, `founders lost their disks (${kind})`, () => loss.run(kind));
 }
 
 class Loss {
@@ -92,8 +83,7 @@ class Loss {
 
   async run(kind: FounderLoss): Promise<void> {
     this.#world.trace('world', `founders lose disks (${kind}): ${JSON.stringify(this.#shape)}`);
-    for (const member of this.#stage.members) member.start();
-    await this.#await('a new cluster gets its life', () => this.#stage.members.every(hasLife));
+    await startCluster(this.#stage);
     if (this.#shape === THREE) return await this.#loseAtPromotion();
     const straggler = kind === 'staleCaller' ? await this.#add('straggler', false) : null;
     // A slow commit can delay its start for seconds, and it calls nobody until then.
@@ -121,7 +111,7 @@ class Loss {
     this.#probes.mark('m1', () => {
       isMarked = true;
     });
-    const isComplete = (one: SimMember): boolean => hasLife(one) && votersOf(one) === members;
+    const isComplete = (one: SimMember): boolean => hasLife(one) && voterCountAt(one) === members;
     await this.#await('a cluster grows', () => isMarked && all.every(isComplete));
     this.#firstLife = lifeOf(this.#machineOf('m1'));
     for (const { name } of all) this.#probes.start(name);
@@ -130,12 +120,11 @@ class Loss {
 
   /** Adds a member to the life of m1. Without links, it keeps the member list of this moment. */
   async #add(name: string, isLinked: boolean): Promise<SimMember> {
-    const { peers } = this.#stage;
     const founder = this.#machineOf('m1');
     const member = await addMember(this.#stage, founder, name);
     if (isLinked)
       await this.#await('a cluster grows', () => recordAt(founder, name)?.role === 'voter');
-    else for (const [from, to] of linksOf(this.#stage, member, 'all')) peers.cut(from.id, to.id);
+    else cutLinks(this.#stage, linksOf(this.#stage, member, 'all'));
     return member;
   }
 
@@ -320,8 +309,4 @@ class Loss {
     if (member === undefined) throw new Error(`no machine ${host}`);
     return member;
   }
-}
-
-function votersOf({ member }: SimMember): number {
-  return member?.members.members.filter(({ role }) => role === 'voter').length ?? 0;
 }

@@ -1,59 +1,40 @@
-import { asError } from '../../../lib/index.ts';
 import type { SimMember } from '../../world/sim-member.ts';
 import { Violation } from '../../world/violation.ts';
 import { Probes } from '../actors/probes.ts';
 import { readEverything } from '../oracles/liveness.ts';
 import type { Plan } from '../plan.ts';
-import type { Stage } from '../stage.ts';
-import { type Replaced, type SequelOptions, setSequel } from './replacement.ts';
+import { playSequel, type Replaced, type SequelOptions, setSequel } from './replacement.ts';
 import {
   addMember,
   awaitStep,
   awaitWrite,
-  hasLife,
+  DOWN_MS,
   kill,
   lifeOf,
   recordAt,
+  type Scene,
   STEP_WITHIN_MS,
+  startCluster,
 } from './sequel-steps.ts';
 
 /** About the disk steps of one recovery. */
 const RECOVERY_STEPS = 24;
-/** After this time, the messages of dead members have arrived or are lost. */
-const DOWN_MS = 1_000;
 const GOES_ON_MS = 3_000;
 /** Wall time between two lives. It exceeds the difference between the machines' clocks. */
 const LIFE_MS = 3_600_000;
 
-interface Scene {
-  readonly stage: Stage;
-  readonly probes: Probes;
-}
-
 /** Two members of three are lost, and the operator recovers the third while the power fails. */
 export async function loseMajority(plan: Plan, options: SequelOptions): Promise<Replaced> {
   const stage = setSequel({ ...plan, members: 3, founders: 3 }, options);
-  const probes = new Probes(stage);
-  let failure: Error | null = null;
-  try {
-    await play({ stage, probes });
-    stage.counters.add('sometimes: survivor recovered');
-  } catch (error) {
-    failure = asError(error);
-    stage.world.trace('world', failure.message);
-  }
-  for (const member of stage.members) member.process?.kill();
-  probes.stop();
-  return { stage, failure };
+  const scene = { stage, probes: new Probes(stage), stream: stage.world.stream('lost majority') };
+  return await playSequel(stage, 'survivor recovered', () => play(scene));
 }
 
 async function play(scene: Scene): Promise<void> {
-  const { stage, probes } = scene;
+  const { stage, probes, stream } = scene;
   const { world, members, fleet } = stage;
-  const stream = world.stream('lost majority');
   const [survivor, early, late] = stream.shuffled(members) as [SimMember, SimMember, SimMember];
-  for (const member of members) member.start();
-  await awaitStep(stage, 'a new cluster gets its life', () => members.every(hasLife));
+  await startCluster(stage);
   const firstLife = lifeOf(survivor);
   for (const { name } of members) probes.start(name);
   await world.run(stream.between(0, GOES_ON_MS));

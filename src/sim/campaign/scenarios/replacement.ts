@@ -12,6 +12,7 @@ import { Tenant } from '../actors/tenant-actor.ts';
 import { readEverything } from '../oracles/liveness.ts';
 import type { Plan, Replacement } from '../plan.ts';
 import { type Stage, setStage } from '../stage.ts';
+import { DOWN_MS, hasLife } from './sequel-steps.ts';
 
 /** The disk that a machine gets while all members are down. */
 type Disk = 'own' | 'empty' | 'restored';
@@ -20,8 +21,6 @@ const TENANTS = 3;
 const ELECTS_WITHIN_MS = 30_000;
 /** Timeout for all members to persist the cluster's life. */
 const RECEIVES_LIFE_WITHIN_MS = 30_000;
-/** After this time, messages to the old members have arrived or are lost. */
-const DOWN_MS = 1_000;
 /** Maximum start delay of a member that keeps its disk. */
 const LATE_MS_MAX = 15_000;
 const GOES_ON_MS = 25_000;
@@ -52,20 +51,28 @@ export async function replaceCluster(
   options: SequelOptions,
 ): Promise<Replaced> {
   const stage = setSequel({ ...plan, members: 3, founders: 3 }, options);
-  const { world, counters, members } = stage;
   const tenants = Array.from({ length: TENANTS }, (_, i) => {
-    return new Tenant(`t${i + 1}`, { world, network: stage.clients });
+    return new Tenant(`t${i + 1}`, stage.clients);
   });
+  const situation = `cluster replaced under running clerks (${kind})`;
+  return await playSequel(stage, situation, () => new Succession(stage, tenants, kind).run());
+}
+
+/** Plays a scenario, and then ends its members. `situation` is counted if nothing fails. */
+export async function playSequel(
+  stage: Stage,
+  situation: string,
+  play: () => Promise<void>,
+): Promise<Replaced> {
   let failure: Error | null = null;
   try {
-    await new Succession(stage, tenants, kind).run();
-    counters.add(`sometimes: cluster replaced under running clerks (${kind})`);
+    await play();
+    stage.counters.add(`sometimes: ${situation}`);
   } catch (error) {
     failure = asError(error);
-    world.trace('world', failure.message);
+    stage.world.trace('world', failure.message);
   }
-  for (const member of members) member.process?.kill();
-  for (const tenant of tenants) tenant.kill();
+  for (const member of stage.members) member.process?.kill();
   return { stage, failure };
 }
 
@@ -166,9 +173,7 @@ class Succession {
    * cluster from one without a life. Decision 0012 names both limits.
    */
   async #receiveLife(): Promise<void> {
-    const { members } = this.#stage;
-    const haveLife = (): boolean =>
-      members.every(({ member }) => typeof member?.lineage.life?.id === 'string');
+    const haveLife = (): boolean => this.#stage.members.every(hasLife);
     if (await this.#world.run(RECEIVES_LIFE_WITHIN_MS, haveLife)) return;
     throw new Violation('a healthy cluster gets its life', 'not all members have received it');
   }

@@ -1,29 +1,21 @@
-import { asError } from '../../../lib/index.ts';
 import type { DiskCopy } from '../../world/member-parts.ts';
 import type { SimMember } from '../../world/sim-member.ts';
-import type { Stream } from '../../world/streams.ts';
 import { Violation } from '../../world/violation.ts';
 import { Probes } from '../actors/probes.ts';
 import { ForkOracle, keysAt, RevertJudge } from '../oracles/revert-judge.ts';
 import type { Plan, Revert } from '../plan.ts';
-import type { Stage } from '../stage.ts';
-import { type Replaced, type SequelOptions, setSequel } from './replacement.ts';
-import { awaitStep, awaitWrite, hasLife, kill } from './sequel-steps.ts';
+import { playSequel, type Replaced, type SequelOptions, setSequel } from './replacement.ts';
+import { awaitStep, awaitWrite, DOWN_MS, kill, type Scene, startCluster } from './sequel-steps.ts';
 
-/** After this time, the messages of dead members have arrived or are lost. */
-const DOWN_MS = 1_000;
 const GOES_ON_MS = 2_000;
 /** About the disk steps of one rejoin. */
 const REJOIN_STEPS = 16;
 
-interface Scene {
-  readonly stage: Stage;
-  readonly probes: Probes;
+interface RevertScene extends Scene {
   readonly judge: RevertJudge;
-  readonly stream: Stream;
 }
 
-const SCENARIOS: Readonly<Record<Revert, (scene: Scene) => Promise<void>>> = {
+const SCENARIOS: Readonly<Record<Revert, (scene: RevertScene) => Promise<void>>> = {
   noticed: revertBesideLeader,
   leaderless: revertWithoutLeader,
   all: revertAll,
@@ -42,26 +34,17 @@ export async function revertDisks(
   const probes = new Probes(stage);
   const judge = new RevertJudge(probes);
   const scene = { stage, probes, judge, stream: world.stream('reverts') };
-  let failure: Error | null = null;
-  try {
-    for (const member of members) member.start();
-    await awaitStep(stage, 'a new cluster gets its life', () => members.every(hasLife));
+  return await playSequel(stage, `disks reverted (${kind})`, async () => {
+    await startCluster(stage);
     for (const { name } of members) probes.start(name);
     await goOn(scene);
     await SCENARIOS[kind](scene);
     await finish(scene);
-    stage.counters.add(`sometimes: disks reverted (${kind})`);
-  } catch (error) {
-    failure = asError(error);
-    world.trace('world', failure.message);
-  }
-  for (const member of members) member.process?.kill();
-  probes.stop();
-  return { stage, failure };
+  });
 }
 
 /** The reverted member meets the leader. Then only members that lack the writes run. */
-async function revertBesideLeader(scene: Scene): Promise<void> {
+async function revertBesideLeader(scene: RevertScene): Promise<void> {
   const { world, counters, plan } = scene.stage;
   const { reverted, absent, witnesses } = await revertInBareMajority(scene);
   const { commitIndex = 0 } = witnesses[0]?.member?.status() ?? {};
@@ -82,7 +65,7 @@ async function revertBesideLeader(scene: Scene): Promise<void> {
 }
 
 /** The leader has stepped down, and a majority without the writes starts beside it. */
-async function revertWithoutLeader(scene: Scene): Promise<void> {
+async function revertWithoutLeader(scene: RevertScene): Promise<void> {
   const { world, plan } = scene.stage;
   const { reverted, absent } = await revertInBareMajority(scene);
   await world.run(scene.stream.between(4, 8) * plan.timing.electionTimeoutMs);
@@ -90,7 +73,7 @@ async function revertWithoutLeader(scene: Scene): Promise<void> {
 }
 
 /** A minority is down during some writes. One follower then loses them, and stays down. */
-async function revertInBareMajority(scene: Scene) {
+async function revertInBareMajority(scene: RevertScene) {
   const { stage, stream } = scene;
   const order = stream.shuffled(stage.members).sort((a, b) => +a.isLeader - +b.isLeader);
   const [reverted, ...others] = order as [SimMember, ...SimMember[]];
@@ -104,7 +87,7 @@ async function revertInBareMajority(scene: Scene) {
 }
 
 /** A clone gets in while its member is down. The member's own disk is then an older copy too. */
-async function runClone(scene: Scene): Promise<void> {
+async function runClone(scene: RevertScene): Promise<void> {
   const { stage, stream } = scene;
   const member = stream.pick(stage.members);
   let other = member.copyDisk();
@@ -124,7 +107,7 @@ async function runClone(scene: Scene): Promise<void> {
 }
 
 /** The machines are copied one after the other. All are reverted, and a minority boots late. */
-async function revertAll(scene: Scene): Promise<void> {
+async function revertAll(scene: RevertScene): Promise<void> {
   const { stage, stream, judge } = scene;
   const order = stream.shuffled(stage.members);
   const copies: DiskCopy[] = [];
@@ -160,7 +143,7 @@ async function revertAll(scene: Scene): Promise<void> {
 }
 
 /** Starts a member alone, to see which writes its disk knows to be committed. */
-async function readCopy({ stage, judge }: Scene, member: SimMember): Promise<void> {
+async function readCopy({ stage, judge }: RevertScene, member: SimMember): Promise<void> {
   member.start();
   await awaitStep(stage, 'a copy opens', () => {
     const status = member.member?.status();
@@ -171,7 +154,7 @@ async function readCopy({ stage, judge }: Scene, member: SimMember): Promise<voi
 }
 
 /** Judges the cluster. Each diverged member is then recovered, as the manual advises. */
-async function finish(scene: Scene): Promise<void> {
+async function finish(scene: RevertScene): Promise<void> {
   const { stage, probes, judge } = scene;
   await awaitAll(scene, stage.members);
   probes.stop();
@@ -192,13 +175,13 @@ async function finish(scene: Scene): Promise<void> {
   }
 }
 
-async function goOn(scene: Scene): Promise<void> {
+async function goOn(scene: RevertScene): Promise<void> {
   await scene.stage.world.run(scene.stream.between(0, GOES_ON_MS));
   await awaitWrite(scene);
 }
 
 /** Waits until each of these members has applied a new write, or has stopped as diverged. */
-async function awaitAll(scene: Scene, members: readonly SimMember[]): Promise<void> {
+async function awaitAll(scene: RevertScene, members: readonly SimMember[]): Promise<void> {
   const { stage, probes } = scene;
   await awaitWrite(scene);
   const fromMs = stage.world.nowMs;

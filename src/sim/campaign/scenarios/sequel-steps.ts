@@ -1,7 +1,9 @@
 import type { MemberRecord, MemberReply } from '../../../api/index.ts';
+import { voterIdsOf } from '../../../member/index.ts';
 import { peerUrlOf } from '../../world/members-note.ts';
 import type { SimMember } from '../../world/sim-member.ts';
 import { changeOnce } from '../../world/single-calls.ts';
+import type { Stream } from '../../world/streams.ts';
 import { Violation } from '../../world/violation.ts';
 import type { Probes } from '../actors/probes.ts';
 import type { Stage } from '../stage.ts';
@@ -10,6 +12,22 @@ import type { Stage } from '../stage.ts';
 
 /** Timeout of each step in a healthy cluster. */
 export const STEP_WITHIN_MS = 60_000;
+
+/** After this time, the messages of dead members have arrived or are lost. */
+export const DOWN_MS = 1_000;
+
+/** A cluster with the callers and the random numbers of its scenario. */
+export interface Scene {
+  readonly stage: Stage;
+  readonly probes: Probes;
+  readonly stream: Stream;
+}
+
+/** Starts a new cluster, and runs the world until all members have its life. */
+export function startCluster(stage: Stage): Promise<void> {
+  for (const member of stage.members) member.start();
+  return awaitStep(stage, 'a new cluster gets its life', () => stage.members.every(hasLife));
+}
 
 /** Runs the world until the step is done. @throws Violation of `promise` */
 export async function awaitStep(
@@ -23,7 +41,7 @@ export async function awaitStep(
 }
 
 /** Runs the world until a write that begins from now on is acknowledged. */
-export function awaitWrite({ stage, probes }: { stage: Stage; probes: Probes }): Promise<void> {
+export function awaitWrite({ stage, probes }: Omit<Scene, 'stream'>): Promise<void> {
   const fromMs = stage.world.nowMs;
   return awaitStep(stage, 'a majority takes writes', () =>
     probes.answered.some(({ sentMs, written }) => written !== null && sentMs > fromMs),
@@ -50,6 +68,11 @@ export async function addMember(stage: Stage, at: SimMember, name: string): Prom
 
 export function recordAt({ member }: SimMember, name: string): MemberRecord | undefined {
   return member?.members.members.find((one) => one.name === name);
+}
+
+/** The number of voters that it lists; 0 while it is down. */
+export function voterCountAt({ member }: SimMember): number {
+  return voterIdsOf(member?.members.members ?? []).length;
 }
 
 export function kill(members: readonly SimMember[]): void {

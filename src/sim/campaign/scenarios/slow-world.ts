@@ -1,9 +1,8 @@
-import { asError } from '../../../lib/index.ts';
 import { LifeOracle } from '../../world/observers/life-oracle.ts';
 import { Oracle } from '../../world/observers/oracle.ts';
 import type { Plan, Slowness } from '../plan.ts';
-import { type Replaced, type SequelOptions, setSequel } from './replacement.ts';
-import { awaitStep, hasLife } from './sequel-steps.ts';
+import { playSequel, type Replaced, type SequelOptions, setSequel } from './replacement.ts';
+import { startCluster } from './sequel-steps.ts';
 import { sweepDisks } from './slow/disk-sweep.ts';
 import { writeOnSlowDisks } from './slow/disks.ts';
 import {
@@ -64,19 +63,9 @@ export async function runSlowWorld(
   // A member alone cannot break Raft's promises, and its many changes would be costly to replay.
   const stage = setSequel(slowPlan, options, members === 1 ? LifeOracle : Oracle);
   const scene = new SlowScene(stage);
-  let failure: Error | null = null;
-  try {
-    for (const member of stage.members) {
-      member.stateDevice.slowness = scene.stream.pick([1, 10]);
-      member.start();
-    }
-    await awaitStep(stage, 'a new cluster gets its life', () => stage.members.every(hasLife));
+  for (const { stateDevice } of stage.members) stateDevice.slowness = scene.stream.pick([1, 10]);
+  return await playSequel(stage, `slow world (${slowness})`, async () => {
+    await startCluster(stage);
     await play(scene);
-    stage.counters.add(`sometimes: slow world (${slowness})`);
-  } catch (error) {
-    failure = asError(error);
-    stage.world.trace('world', failure.message);
-  }
-  scene.end();
-  return { stage, failure };
+  });
 }

@@ -1,13 +1,13 @@
 import { decodeAnswer, encodeCommand, type Operation, prefixRange } from '../../../api/index.ts';
-import { asError, utf8Bytes } from '../../../lib/index.ts';
+import { utf8Bytes } from '../../../lib/index.ts';
 import type { Process } from '../../world/process.ts';
 import { callOnce, type SingleEnd } from '../../world/single-calls.ts';
 import type { Stream } from '../../world/streams.ts';
 import { Violation } from '../../world/violation.ts';
 import type { Plan, SpaceRule } from '../plan.ts';
 import type { Stage } from '../stage.ts';
-import { type Replaced, type SequelOptions, setSequel } from './replacement.ts';
-import { awaitStep, hasLife } from './sequel-steps.ts';
+import { playSequel, type Replaced, type SequelOptions, setSequel } from './replacement.ts';
+import { startCluster } from './sequel-steps.ts';
 
 const PROMISE = 'a hold never costs a write';
 const QUOTA_BYTES = 512 * 1024;
@@ -49,17 +49,8 @@ export async function fillSmallDisks(
   );
   const { world } = stage;
   const client = world.process('writer', { offsetMs: 0, rate: 1 });
-  let failure: Error | null = null;
-  try {
-    await play({ stage, client, stream: world.stream('small disks') });
-    stage.counters.add(`sometimes: held history filled small disks (${rule})`);
-  } catch (error) {
-    failure = asError(error);
-    world.trace('world', failure.message);
-  }
-  for (const member of stage.members) member.process?.kill();
-  client.kill();
-  return { stage, failure };
+  const scene = { stage, client, stream: world.stream('small disks') };
+  return await playSequel(stage, `held history filled small disks (${rule})`, () => play(scene));
 }
 
 async function play(scene: Scene): Promise<void> {
@@ -68,9 +59,8 @@ async function play(scene: Scene): Promise<void> {
   for (const member of members) {
     member.stateDevice.sizeBytes = RESERVE_BYTES + stream.pick(DISK_SIZES) * QUOTA_BYTES;
     member.stateDevice.slowness = stream.pick([1, 10]);
-    member.start();
   }
-  await awaitStep(stage, 'a new cluster gets its life', () => members.every(hasLife));
+  await startCluster(stage);
   await takeHolds(scene);
   const [restartAt, handOverAt] = [stream.below(WRITES), stream.below(WRITES)];
   for (let n = 0; n < WRITES; n++) {
@@ -103,12 +93,8 @@ function putOf(key: string, value: Uint8Array): Operation {
 async function send({ stage, stream, client }: Scene, operation: Operation): Promise<void> {
   const command = encodeCommand({ type: 'operation', session: null, operation });
   const ends: SingleEnd[] = [];
-  callOnce(
-    stage.clients,
-    { client, place: 'writer', host: stream.pick(stage.members).name },
-    (service, reply) => service.execute(command, reply),
-    (end) => ends.push(end),
-  );
+  const from = { client, place: 'writer', host: stream.pick(stage.members).name };
+  callOnce(stage.clients, from, command, (end) => ends.push(end));
   await stage.world.run(CALL_MS, () => ends.length > 0);
   const answer = ends[0]?.type === 'answered' ? decodeAnswer(ends[0].answer) : null;
   if (answer?.type === 'error' && answer.message.includes('space')) {

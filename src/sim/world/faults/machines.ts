@@ -1,5 +1,5 @@
 import type { Cluster } from '../cluster.ts';
-import { linksOf } from '../links.ts';
+import { cutLinks, linksOf } from '../links.ts';
 import type { FaultPlan } from '../plan.ts';
 import type { Process } from '../process.ts';
 import type { CommitFault } from '../sim-engines.ts';
@@ -110,7 +110,7 @@ export class MachineFaults {
 
   /** Leaves the cluster leaderless for longer than a lease: isolates all or stops a majority. */
   preventLeaders(stream: Stream, leaseTtlsMs: readonly number[]): Harm {
-    const { members, peers, plan } = this.#cluster;
+    const { members, plan } = this.#cluster;
     const longestMs = Math.max(2_000, ...leaseTtlsMs);
     const lastsMs = (longestMs * stream.between(1.1, 2)) / (1 - plan.skewMax);
     if (members.length === 1 || stream.chance(0.5)) {
@@ -122,11 +122,8 @@ export class MachineFaults {
       const names = down.map(({ name }) => name).join(' ');
       return { what: `${names} are down for ${seconds(lastsMs)}`, lastsMs };
     }
-    const links = members.flatMap((from) => members.map((to) => [from.id, to.id] as const));
-    for (const [from, to] of links) if (from !== to) peers.cut(from, to);
-    this.#scheduler.later(lastsMs, () => {
-      for (const [from, to] of links) if (from !== to) peers.restore(from, to);
-    });
+    const links = members.flatMap((from) => linksOf(this.#cluster, from, 'outgoing'));
+    this.#scheduler.later(lastsMs, cutLinks(this.#cluster, links));
     return { what: `no member hears another for ${seconds(lastsMs)}`, lastsMs };
   }
 

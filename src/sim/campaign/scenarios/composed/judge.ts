@@ -3,8 +3,8 @@ import type { SimMember } from '../../../world/sim-member.ts';
 import { Violation } from '../../../world/violation.ts';
 import type { Probed } from '../../actors/probes.ts';
 import { keysAt } from '../../oracles/revert-judge.ts';
-import { awaitStep, kill } from '../sequel-steps.ts';
-import type { Past, Scene } from './past.ts';
+import { awaitStep, kill, type Scene } from '../sequel-steps.ts';
+import type { Past } from './past.ts';
 
 /**
  * What a composed directory may cost, by docs/manual/GUARANTEES.md.

@@ -1,10 +1,17 @@
-import { linksOf } from '../../../world/links.ts';
+import { cutLinks, linksOf } from '../../../world/links.ts';
 import type { DiskCopy } from '../../../world/member-parts.ts';
 import type { SimMember } from '../../../world/sim-member.ts';
-import type { Stream } from '../../../world/streams.ts';
-import type { Probes } from '../../actors/probes.ts';
-import type { Stage } from '../../stage.ts';
-import { addMember, awaitStep, awaitWrite, hasLife, kill } from '../sequel-steps.ts';
+import {
+  addMember,
+  awaitStep,
+  awaitWrite,
+  DOWN_MS,
+  hasLife,
+  kill,
+  type Scene,
+  startCluster,
+  voterCountAt,
+} from '../sequel-steps.ts';
 
 /*
  * Gives a cluster a past, and copies one member's disk at four moments:
@@ -12,15 +19,6 @@ import { addMember, awaitStep, awaitWrite, hasLife, kill } from '../sequel-steps
  *                        ╭── other          a bare majority ran on copies of the disks
  *   ── first ── growth ──┴── earlier ── present       a minority misses the last writes
  */
-
-/** After this time, the messages of dead members have arrived or are lost. */
-const DOWN_MS = 1_000;
-
-export interface Scene {
-  readonly stage: Stage;
-  readonly probes: Probes;
-  readonly stream: Stream;
-}
 
 export type Moment = 'first' | 'earlier' | 'present' | 'other';
 
@@ -86,8 +84,7 @@ export async function makePast(scene: Scene): Promise<Past> {
 async function grow(scene: Scene): Promise<{ first: Copy; victim: SimMember }> {
   const { stage, stream, probes } = scene;
   const { members, plan, peers } = stage;
-  for (const member of members) member.start();
-  await awaitStep(stage, 'a new cluster gets its life', () => members.every(hasLife));
+  await startCluster(stage);
   for (let i = 1; i <= plan.members; i++) probes.start(`m${i}`);
   await goOn(scene);
   const founder = stream.pick(members);
@@ -97,7 +94,7 @@ async function grow(scene: Scene): Promise<{ first: Copy; victim: SimMember }> {
   for (let i = plan.founders + 1; i <= plan.members; i++) {
     const added = await addMember(stage, founder, `m${i}`);
     if (!knowsLearners) await awaitVoters(scene, i);
-    else for (const [from, to] of linksOf(stage, added, 'all')) peers.cut(from.id, to.id);
+    else cutLinks(stage, linksOf(stage, added, 'all'));
   }
   if (knowsLearners) first = await copyOf(scene, founder);
   for (const [from, to] of members.flatMap((member) => linksOf(stage, member, 'outgoing'))) {
@@ -109,13 +106,8 @@ async function grow(scene: Scene): Promise<{ first: Copy; victim: SimMember }> {
 }
 
 function awaitVoters({ stage }: Scene, count: number): Promise<void> {
-  const isComplete = (one: SimMember): boolean =>
-    hasLife(one) && one.member?.members.members.filter(isVoter).length === count;
+  const isComplete = (one: SimMember): boolean => hasLife(one) && voterCountAt(one) === count;
   return awaitStep(stage, 'a cluster grows', () => stage.members.every(isComplete));
-}
-
-function isVoter({ role }: { readonly role: string }): boolean {
-  return role === 'voter';
 }
 
 async function killLaggards(scene: Scene, laggards: readonly SimMember[]): Promise<void> {
@@ -151,8 +143,7 @@ async function copyOf(scene: Scene, one: SimMember): Promise<Copy> {
   const { termStarts } = member.administration.logEnd();
   const stateTerm = termStarts.findLast(({ index }) => index <= member.flushedIndex)?.term ?? null;
   const known = { terms: termStarts.map(({ term }) => term), stateTerm };
-  const voters = member.members.members.filter(isVoter).length;
-  return { ...known, voters, disk: one.copyDisk() };
+  return { ...known, voters: voterCountAt(one), disk: one.copyDisk() };
 }
 
 /** An interrupted election leaves a high term in the log, without an entry of that term. */
@@ -165,10 +156,10 @@ async function interruptElection(scene: Scene, one: SimMember, running: readonly
   const hasVoted = (): boolean =>
     running.every(({ member }) => (member?.status().term ?? 0) > term);
   await awaitStep(stage, 'a majority elects a leader', hasVoted);
-  for (const [from, to] of linksOf(stage, one, 'all')) stage.peers.cut(from.id, to.id);
+  const restore = cutLinks(stage, linksOf(stage, one, 'all'));
   await stage.world.run(DOWN_MS);
   await killAll(scene);
-  for (const [from, to] of linksOf(stage, one, 'all')) stage.peers.restore(from.id, to.id);
+  restore();
 }
 
 async function killAll({ stage }: Scene): Promise<void> {

@@ -1,12 +1,12 @@
-import { asError } from '../../../../lib/index.ts';
 import type { DirectoryPart } from '../../../world/member-parts.ts';
 import { Stream } from '../../../world/streams.ts';
 import { Probes } from '../../actors/probes.ts';
 import { ForkOracle } from '../../oracles/revert-judge.ts';
 import type { Composition, Plan } from '../../plan.ts';
-import { type Replaced, type SequelOptions, setSequel } from '../replacement.ts';
+import { playSequel, type Replaced, type SequelOptions, setSequel } from '../replacement.ts';
+import type { Scene } from '../sequel-steps.ts';
 import { CompositionJudge, type Expectation } from './judge.ts';
-import { type Moment, makePast, type Past, type Scene } from './past.ts';
+import { type Moment, makePast, type Past } from './past.ts';
 
 interface Kind {
   /** The possible numbers of founders, and of all members. */
@@ -52,20 +52,11 @@ export async function composeDirectory(
   const { sizes, parts } = KINDS[kind];
   const [founders, members] = new Stream(plan.seed, 'plan composed size').pick(sizes);
   const stage = setSequel({ ...plan, members, founders }, options, ForkOracle);
-  const probes = new Probes(stage);
-  const scene = { stage, probes, stream: stage.world.stream('composed') };
-  let failure: Error | null = null;
-  try {
+  const scene = { stage, probes: new Probes(stage), stream: stage.world.stream('composed') };
+  return await playSequel(stage, `directory composed (${kind})`, async () => {
     const past = await makePast(scene);
     await run(scene, past, { ...drawParts(scene, past), ...parts });
-    stage.counters.add(`sometimes: directory composed (${kind})`);
-  } catch (error) {
-    failure = asError(error);
-    stage.world.trace('world', failure.message);
-  }
-  for (const member of stage.members) member.process?.kill();
-  probes.stop();
-  return { stage, failure };
+  });
 }
 
 async function run(scene: Scene, past: Past, draw: Draw): Promise<void> {

@@ -74,16 +74,11 @@ export function putOnce({ stage }: SlowScene, client: Process, at: SimMember): P
   const command = encodeCommand({ type: 'operation', session: null, operation });
   const route = { client, place: client.name, host: at.name };
   return new Promise((resolve, reject) => {
-    callOnce(
-      stage.clients,
-      route,
-      (service, reply) => service.execute(command, reply),
-      (end) => {
-        const answer = end.type === 'answered' ? decodeAnswer(end.answer) : null;
-        if (answer === null) reject(new KvError('CONNECTION_LOST', `the call was ${end.type}`));
-        else if (answer.type === 'error') reject(new KvError(answer.code, answer.message));
-        else resolve();
-      },
-    );
+    callOnce(stage.clients, route, command, (end) => {
+      const answer = end.type === 'answered' ? decodeAnswer(end.answer) : null;
+      if (answer === null) reject(new KvError('CONNECTION_LOST', `the call was ${end.type}`));
+      else if (answer.type === 'error') reject(new KvError(answer.code, answer.message));
+      else resolve();
+    });
   });
 }

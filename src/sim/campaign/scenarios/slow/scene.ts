@@ -1,10 +1,10 @@
 import { type Clerk, createClerk } from '../../../../client/index.ts';
 import type { Line } from '../../../world/line.ts';
-import { type Process, wakingClock } from '../../../world/process.ts';
+import type { Process } from '../../../world/process.ts';
 import type { SimMember } from '../../../world/sim-member.ts';
 import type { Stream } from '../../../world/streams.ts';
 import { Violation } from '../../../world/violation.ts';
-import { fail } from '../../actors/application.ts';
+import { fail, plainClerkIo } from '../../actors/application.ts';
 import type { Stage } from '../../stage.ts';
 
 const NO_FAILURE = 'slowness fails no call';
@@ -29,7 +29,6 @@ export interface Distance {
 export class SlowScene {
   readonly stage: Stage;
   readonly stream: Stream;
-  readonly #processes: Process[] = [];
 
   constructor(stage: Stage) {
     this.stage = stage;
@@ -52,17 +51,13 @@ export class SlowScene {
   }
 
   process(name: string): Process {
-    const process = this.stage.world.process(name, { offsetMs: 0, rate: 1 });
-    this.#processes.push(process);
-    return process;
+    return this.stage.world.process(name, { offsetMs: 0, rate: 1 });
   }
 
   /** A clerk with default settings, at a place of its name. It knows all members, or `only`. */
   async clerk(name: string, only: SimMember | null = null): Promise<Clerk> {
-    const { world, clients, observer } = this.stage;
-    const process = this.process(name);
-    const channels = clients.channels(process, name);
-    const io = { clock: wakingClock(process, world), random: process.random, channels };
+    const { clients, observer } = this.stage;
+    const io = plainClerkIo(clients, this.process(name));
     const endpoints = observer.endpoints.filter((url) => url.includes(only?.name ?? ''));
     const clerk = await this.finish(createClerk({ endpoints, discover: only === null }, io));
     await this.finish(clerk.put(name, 'ready'));
@@ -118,10 +113,5 @@ export class SlowScene {
   expectNoCopies(way: string, { bytes }: Line, usefulBytes: number): void {
     if (bytes <= BYTES_PER_BYTE_MAX * usefulBytes) return;
     throw new Violation(NO_COPIES, `${bytes} bytes went ${way}, for ${usefulBytes}`);
-  }
-
-  end(): void {
-    for (const member of this.stage.members) member.process?.kill();
-    for (const process of this.#processes) process.kill();
   }
 }
