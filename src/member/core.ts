@@ -200,8 +200,11 @@ export class MemberCore {
 
   /** Closes the log. Call `stop` first. */
   async close(): Promise<void> {
-    await this.replica.close();
-    await this.#finding.written;
+    try {
+      await this.replica.close();
+    } finally {
+      await this.#finding.written;
+    }
     await this.#handingOver;
   }
 }
