@@ -63,6 +63,13 @@ test('a failure of TLS is known by its cause, also behind an endpoint that is do
   onPlainCall.mockClear();
 });
 
+test('the doctor advises --cacert for an unknown certificate, not for a plain port', async () => {
+  const [open = '', secure = ''] = (await member()).clientUrls;
+  const adviceAt = async (url: string) => (await command(`doctor --endpoints ${url}`)).said;
+  expect(await adviceAt(secure)).toContain('Name the authority of its certificate');
+  expect(await adviceAt(open.replace('http', 'https'))).toContain('Check --endpoints');
+});
+
 test('a clerk refuses tls beside http://, also in a list and in a later call', async () => {
   const refusal = { code: 'INVALID_ARGUMENT', message: expect.stringContaining('not encrypted') };
   for (const endpoints of [plain, ['127.0.0.1:1', plain]]) {

@@ -9,7 +9,7 @@ export { trackedCopyOf, wasUsed } from './condition-uses.ts';
 export { allowPlain, loadTls } from './connection/client-tls.ts';
 export { isPlainUrl, preferredUrls, tryParseEndpoint } from './connection/endpoint.ts';
 export { acceptLocalTokens } from './connection/login.ts';
-export { isTlsFailure } from './connection/tls-failure.ts';
+export { isTlsFailure, tlsCodeOf } from './connection/tls-failure.ts';
 export { reachOf } from './connection/unary.ts';
 export { leaseTtlOf } from './coordination/candidacy.ts';
 export { fencedIf, isFenceLoss, newFence, unfenced } from './coordination/fences.ts';

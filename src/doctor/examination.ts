@@ -54,6 +54,8 @@ export interface Stray {
   /** A member answered, and refused the caller. */
   readonly needsLogin?: boolean | undefined;
   readonly hasTimedOut?: boolean;
+  /** TLS could not be set up, mostly because of the certificate at that endpoint. */
+  readonly failsHandshake?: boolean | undefined;
   /** The metrics of a member that took no login. They need none. */
   readonly metrics?: Metrics;
 }

@@ -249,6 +249,12 @@ describe('members that answer', () => {
     );
   });
 
+  test('may hold the feature level, and are then told how to end that', () => {
+    const awaited = ['c: holds the level (--hold-feature-level)'];
+    const { next } = notice(present('a', { status: { level: 1, awaited } }), b, c);
+    expect(next).toContain('restart those members without the hold');
+  });
+
   test('may have clocks that differ by more than the measurement is wrong', () => {
     expect(judge(examination([present('a'), present('b', { offsetMs: 1_009 }), c]))).toEqual([]);
     const drift = problem(

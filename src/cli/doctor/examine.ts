@@ -5,7 +5,7 @@ import {
   type MemberStatus,
   parseEndpoint,
 } from '../../client/index.ts';
-import { isPlainUrl } from '../../client/internal.ts';
+import { isPlainUrl, tlsCodeOf } from '../../client/internal.ts';
 import type {
   Alarm,
   ClockReading,
@@ -182,7 +182,9 @@ async function ask(endpoint: string, options: ExamineOptions): Promise<Answer | 
     const reason = withoutPlace(oneLine(error.message));
     // A member reports the timeout of a login in etcd's words, without a code of ours.
     const hasTimedOut = error.code.startsWith('DEADLINE_') || reason.endsWith('request timed out');
-    const stray = { endpoint, reason, hasTimedOut, needsLogin: OF_LOGIN.includes(error.code) };
+    const needsLogin = OF_LOGIN.includes(error.code);
+    const failsHandshake = tlsCodeOf(error) === 'handshake';
+    const stray = { endpoint, reason, hasTimedOut, needsLogin, failsHandshake };
     return options.auth === undefined ? stray : await withMetrics(stray, options);
   }
 }

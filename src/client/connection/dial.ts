@@ -16,8 +16,11 @@ export interface Dialled {
 }
 
 export interface DialProblem {
-  /** `tls`: a certificate was refused, or only one side speaks TLS. */
-  readonly code: 'tls' | 'notGrpc';
+  /**
+   * `handshake`: TLS could not be set up, mostly because of the member's certificate.
+   * `tls`: the member refused this side's certificate, or only one side speaks TLS.
+   */
+  readonly code: 'handshake' | 'tls' | 'notGrpc';
   readonly text: string;
 }
 
@@ -111,7 +114,7 @@ function secured(socket: TLSSocket): Dialled {
       if (isSystem) return null;
       // Use OpenSSL's reason, because its message is full of addresses. Node's message is readable.
       const why = String(code).startsWith('ERR_SSL_') ? (reason ?? message) : message;
-      return { code: 'tls', text: `TLS: ${why}` };
+      return { code: 'handshake', text: `TLS: ${why}` };
     },
   };
 }

@@ -185,9 +185,9 @@ export class GrpcConnection {
     const problem = this.#isGreeted ? null : this.#dialled.problem(cause ?? null);
     // Node leaves the message empty when it tried several addresses of one name.
     const why = problem?.text ?? (cause?.message || cause?.code || null);
-    if (problem?.code === 'tls') {
+    if (problem !== null && problem.code !== 'notGrpc') {
       cause ??= new Error(problem.text);
-      noteTlsFailure(cause);
+      noteTlsFailure(cause, problem.code);
     }
     return { type: 'loss', said, why, cause, isAnswering: false, isRefused: false };
   }

@@ -1,11 +1,19 @@
-/** Errors of sockets whose `DialProblem` has the code `tls`. Callers see them unchanged. */
-const tlsCauses = new WeakSet<Error>();
+import type { DialProblem } from './dial.ts';
 
-export function noteTlsFailure(cause: Error): void {
-  tlsCauses.add(cause);
+type TlsCode = Exclude<DialProblem['code'], 'notGrpc'>;
+
+/** Errors of sockets, with the code of their `DialProblem`. Callers see them unchanged. */
+const tlsCauses = new WeakMap<Error, TlsCode>();
+
+export function noteTlsFailure(cause: Error, code: TlsCode): void {
+  tlsCauses.set(cause, code);
 }
 
-/** Whether the error, or one of its causes, is a connection that TLS has prevented. */
+/** How TLS has prevented the connection of this error or its causes; null if it has not. */
+export function tlsCodeOf(error: unknown): TlsCode | null {
+  return error instanceof Error ? (tlsCauses.get(error) ?? tlsCodeOf(error.cause)) : null;
+}
+
 export function isTlsFailure(error: unknown): boolean {
-  return error instanceof Error && (tlsCauses.has(error) || isTlsFailure(error.cause));
+  return tlsCodeOf(error) !== null;
 }

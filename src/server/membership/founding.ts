@@ -1,3 +1,4 @@
+import { HOLDS_LEVEL } from '../../advice/index.ts';
 import { errorAnswer, type MemberStatus } from '../../api/index.ts';
 import type { Clock, Log, Random } from '../../io/index.ts';
 import {
@@ -47,7 +48,7 @@ type Delay = Omit<Awaited, 'memberId'>;
 
 const UNSEEN: Delay = { cause: 'unseen', reason: 'not seen since this leader started' };
 const BEHIND: Delay = { cause: 'level', reason: 'has not caught up yet' };
-const HOLDS: Delay = { cause: 'level', reason: 'holds the level (--hold-feature-level)' };
+const HOLDS: Delay = { cause: 'level', reason: HOLDS_LEVEL };
 const APART: Delay = { cause: 'life', reason: 'its data belong to another life of the cluster' };
 
 const NOT_RAISED = errorAnswer({
