@@ -89,14 +89,16 @@ export class Backlog {
   }
 }
 
-async function restOf(queue: WatchedQueue, nowMs: number): Promise<Rest | null> {
+async function restOf(queue: WatchedQueue, nowMs: number, retries = 2): Promise<Rest | null> {
   const { ready, running, delayed, isPaused } = await queue.summary();
   const state = running > 0 ? 'running' : ready > 0 ? 'ready' : 'delayed';
   const count = ready + running + delayed;
   if (count === 0) return null;
   const [job] = (await queue.list(state, { limit: 1 })).jobs;
+  // The job may have changed its state between the two reads.
+  if (job === undefined && retries > 0) return await restOf(queue, nowMs, retries - 1);
   const more = count > 1 ? `, and ${count - 1} more` : '';
-  const text = `job ${job?.id} of ${queue.what} (${state}${more})`;
+  const text = `${job ? `job ${job.id}` : 'a job'} of ${queue.what} (${state}${more})`;
   if (isPaused && running === 0) return { text, waitMs: null };
   if (state !== 'delayed' || job === undefined) return { text, waitMs: 0 };
   if (job.dueAt === null) {
