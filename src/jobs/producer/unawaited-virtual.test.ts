@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import type { Transaction } from '../../client/index.ts';
-import { batch } from '../../recipes/index.ts';
-import type { JobHandler, Queue } from '../index.ts';
+import { batch, queue } from '../../recipes/index.ts';
+import type { Queue } from '../index.ts';
 import { withJob } from '../testing/job-scene.ts';
 
 /** The call rejects later, because its transaction has ended. */
@@ -21,17 +21,20 @@ test.each(['add', 'send'])('no transaction commits without its open call of %s',
   }),
 );
 
-test.each(['handler', 'step'])('a %s that does not await its add fails the job', (place) =>
+test('a step that does not await its add fails the job', () =>
   withJob(async ({ clerk, jobs, work, end }) => {
-    const handler: JobHandler = (_, { tx, step }) =>
-      place === 'step'
-        ? step('pay', (own) => forgetAwait(jobs, 'add', own.tx))
-        : forgetAwait(jobs, 'add', tx);
-    work(handler, { onError() {} });
+    work((_, { step }) => step('pay', ({ tx }) => forgetAwait(jobs, 'add', tx)), { onError() {} });
     expect(await end()).toContain('add was still under way');
     expect(await clerk.get('order')).toBeNull();
-  }),
-);
+  }));
+
+test('a handler whose add ends before the commit keeps that job, also without an await', () =>
+  withJob(async ({ clerk, work, end }) => {
+    const mails = queue(clerk, 'mails');
+    work((_, { tx }) => forgetAwait(mails, 'add', tx));
+    await end();
+    expect([await clerk.get('order'), (await mails.counts()).ready]).toEqual(['paid', 1]);
+  }));
 
 test('a transaction commits after an add that has failed, or that ended without an await', () =>
   withJob(async ({ clerk, jobs }) => {

@@ -113,14 +113,16 @@ test('a job keeps its last progress in its backoff and after its failure', () =>
     expect(await jobs.status('a')).toEqual({ state: 'failed', attempts: 2, error: '503' });
   }));
 
-some.each<[string, (inner: JobHandler) => JobHandler]>([
-  ['no step', (inner) => inner],
+some.each<[string, number[], (inner: JobHandler) => JobHandler]>([
+  ['no step', [1, 2, 1, 2], (inner) => inner],
   [
     'a step before its work',
+    [1, 2, 1, 2],
     (inner) => (job, run) => run.step('a', Date.now).then(() => inner(job, run)),
   ],
   [
-    'an alert after its work',
+    'a stored alert after its work',
+    [1, 2],
     (inner) =>
       workflow(async (job, run) => {
         try {
@@ -131,7 +133,7 @@ some.each<[string, (inner: JobHandler) => JobHandler]>([
         }
       }),
   ],
-])('the next attempt of a job with %s reports from its start', (_, wrap) =>
+])('two attempts of a job with %s report %j', (_, reports, wrap) =>
   withJob(async ({ clerk, work, end }) => {
     const handler: JobHandler = async ({ run }, { progress }) => {
       for (const n of [1, 2]) await progress(n);
@@ -139,7 +141,7 @@ some.each<[string, (inner: JobHandler) => JobHandler]>([
     };
     work(wrap(handler), QUIET);
     await end();
-    expect(await reportsOf(clerk)).toEqual([1, 2]);
+    expect(await reportsOf(clerk)).toEqual(reports);
   }),
 );
 
