@@ -88,8 +88,8 @@ function retryChange(
         )}
         {choice.isForced && plan.cleanUp > 0 && (
           <p class="alert warning">
-            This includes {jobCount(plan.cleanUp)} whose job in the failure queue has begun. That
-            job is removed unfinished.
+            This includes {jobCount(plan.cleanUp)} whose job in the failure queue may have undone
+            the work, such as by a refund. If that job is unfinished, it is removed.
           </p>
         )}
         {(choice.isForced || step) && <Risk step={choice.step} />}
@@ -109,7 +109,7 @@ function leftBy(
   const all: [number, string][] = [
     [outdated, 'a newer job with the same deduplication key has followed'],
     [parent, 'the parent may have acted on the failure'],
-    [cleanUp, 'the job in the failure queue has begun'],
+    [cleanUp, 'the job in the failure queue may have undone the work'],
     step
       ? [jobs - outdated - parent - cleanUp - step.jobs, 'that step has not failed there']
       : [inDoubt, 'the handler may have acted on the failure'],

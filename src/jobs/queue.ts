@@ -220,7 +220,7 @@ export interface Queue<Data = unknown, Result = unknown, D extends ValueAs = 'te
    * Gives a failed job and its failed steps new attempts, ahead of younger jobs. False if no such
    * job has failed. See docs/reference/JOBS.md#retry.
    * @throws KvError INVALID_ARGUMENT without `from` or `force`, if the handler may have acted on a
-   *   step's failure; without `force`, if its job in the `failureQueue` has begun and is not done.
+   *   step's failure; without `force`, if its job in the `failureQueue` has begun or ended.
    * @example
    * await jobs.retry('order-7', { from: 'ship' });
    */

@@ -386,13 +386,13 @@ export async function refusalByOthers(
     const said = `was followed by a newer job for ${JSON.stringify(failure.deduplication)}`;
     return { reason: 'outdated', said: `${said}: discard it, or retry it with force` };
   }
-  const cleanUp = await findCleanUp(queue, failure);
-  if (cleanUp?.hasBegun) {
-    const { what } = cleanUp.queue.keys;
-    const said = `has a job in ${what} that has begun to handle its failure`;
-    const verb = cleanUp.state === 'failed' ? 'retry or discard' : 'wait for';
-    const advice = `${verb} the job ${JSON.stringify(cleanUp.place.job.id)} there`;
-    return { reason: 'cleanUp', said: `${said}: ${advice}, or remove it by a retry with force` };
+  const { cleanUp } = failure;
+  // A job that is gone may have been done, because its status expires.
+  if (cleanUp !== undefined && (await findCleanUp(queue, failure))?.hasBegun !== false) {
+    const job = queue.keys.sibling(cleanUp.queue).whatJob(cleanUp.id);
+    const said = `may have been undone by its failureQueue (${job})`;
+    const advice = 'check what that job does, then retry with force, or discard the failed job';
+    return { reason: 'cleanUp', said: `${said}: ${advice}` };
   }
   if (failure.parent === undefined) return null;
   const parent = callOf(failure.parent);

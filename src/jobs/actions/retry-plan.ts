@@ -20,7 +20,7 @@ export interface RetryChoice {
   /**
    * All steps in doubt run again, also after a refund. If the job did not fail with a `StepError`,
    * so do all handled failures. It also retries a job that a newer one with its deduplication key
-   * has followed, and removes a job in the `failureQueue` that has begun. A job that a check of its
+   * has followed, or whose job in the `failureQueue` has begun or ended. A job that a check of its
    * replay has failed goes on without that check.
    */
   readonly force?: boolean;
@@ -38,7 +38,7 @@ const LEFT_BECAUSE = {
   lacksStep: 'the chosen step has not failed there',
   outdated: 'a newer job with the same deduplication key has followed; discard such outdated jobs',
   parent: 'the parent may have acted on the failure; look at the parent first',
-  cleanUp: 'the job in the failureQueue has begun; let it finish first',
+  cleanUp: 'the job in the failureQueue may have undone its work; look at that first',
 } as const;
 
 /** The numbers of jobs that a retry leaves, by reason. */

@@ -126,7 +126,7 @@ export interface RetryForecast extends Coverage {
   /** So many of them need `force`, because of a newer job or because of their parent. */
   readonly outdated: number;
   readonly parent: number;
-  /** So many need it because their job in the `failureQueue` has begun. */
+  /** So many need it because their job in the `failureQueue` has begun or ended. */
   readonly cleanUp: number;
   /** So many of the others need `from` or `force`. */
   readonly inDoubt: number;

@@ -47,9 +47,7 @@ export interface JobOptions {
   readonly backoffMs?: number;
   /** Replaces the worker's `backoffMsMax` for this job. */
   readonly backoffMsMax?: number;
-  /**
-   * Replaces the worker's `timeoutMs` for this job. The `timeoutMs` of `add` limits only that call.
-   */
+  /** Replaces the worker's `timeoutMs` for this job. `add` refuses a `timeoutMs` without it. */
   readonly jobTimeoutMs?: number;
 }
 

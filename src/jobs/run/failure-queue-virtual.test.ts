@@ -8,7 +8,14 @@ import { forecastRetry } from '../admin/failures.ts';
 import { Keys } from '../format/index.ts';
 import { type Queue, queue } from '../queue.ts';
 import { QUEUE_LIMITS } from '../records/limits.ts';
-import { collectWarnings, down, type Scene, withJob, withQueue } from '../testing/job-scene.ts';
+import {
+  collectWarnings,
+  down,
+  HOUR_MS,
+  type Scene,
+  withJob,
+  withQueue,
+} from '../testing/job-scene.ts';
 import type { JobFailure, JobHandler, WorkOptions } from './context.ts';
 import { NESTED_FAILURES_MAX } from './failure-queue.ts';
 
@@ -247,11 +254,12 @@ test.each<[string, JobHandler, WorkOptions]>([
   ['runs', () => sleep(3_000), {}],
   ['is in its backoff', down, { backoffMs: 60_000 }],
   ['has failed', down, { attempts: 1 }],
-])('retry needs force while that job %s, and then removes it', (_, handler, options) =>
+  ['is done', () => 'refunded', {}],
+])('retry needs force if that job %s, and then leaves no job there', (_, handler, options) =>
   withFailure(async ({ clerk, jobs, work, end }, failures) => {
     work(handler, { ...options, onError() {} }, failures);
     await sleep(500);
-    await expect(jobs.retry('a')).rejects.toThrow('has begun to handle its failure');
+    await expect(jobs.retry('a')).rejects.toThrow('may have been undone by its failureQueue');
     expect(await jobs.retryAll()).toBe(0);
     const forecast = await forecastRetry(clerk, KEYS, { limit: 9, filter: null });
     expect(forecast).toMatchObject({ jobs: 1, cleanUp: 1 });
@@ -261,7 +269,7 @@ test.each<[string, JobHandler, WorkOptions]>([
   }),
 );
 
-test('retry works after that job is done, and discard leaves it alone', () =>
+test('discard leaves that job alone, and retry needs force also after its status has expired', () =>
   withFailure(async ({ jobs, work, end }, failures) => {
     await jobs.add(1, { id: 'b' });
     await end('b');
@@ -269,7 +277,10 @@ test('retry works after that job is done, and discard leaves it alone', () =>
     work(() => {}, {}, failures);
     await sleep(500);
     expect(await failures.counts({ withDone: true })).toMatchObject({ done: 2 });
-    expect([await jobs.retry('a'), await end()]).toEqual([true, 'published']);
+    await sleep(HOUR_MS);
+    expect(await failures.counts({ withDone: true })).toMatchObject({ done: 0 });
+    await expect(jobs.retry('a')).rejects.toThrow('may have been undone by its failureQueue');
+    expect([await jobs.retry('a', { force: true }), await end()]).toEqual([true, 'published']);
   }));
 
 test('retry is refused if that job begins just before its commit', () =>
@@ -277,7 +288,7 @@ test('retry is refused if that job begins just before its commit', () =>
     const own = KEYS.sibling('failures');
     const take = { move: { prefix: own.ready }, to: own.takenBy('w'), limit: 1 };
     beforeTxn(clerk, () => clerk.txn({ success: [take] }));
-    await expect(jobs.retry('a')).rejects.toThrow('has begun to handle its failure');
+    await expect(jobs.retry('a')).rejects.toThrow('may have been undone by its failureQueue');
   }));
 
 test('retryAll reports a job whose clean-up begins just before its commit', () =>

@@ -68,7 +68,7 @@ async function producer({ clerk, signal, state, seed }: ProcessContext<State>): 
     const { cleanUp } = JSON.parse((await clerk.get(KEYS.failed + id)) ?? '{}');
     if (cleanUp === undefined) return;
     await queue(clerk, 'failures').result(cleanUp.id, { signal });
-    await jobs.retry(id);
+    await jobs.retry(id, { force: true });
   };
   await Promise.all(
     [...FATES, ...FATES].map(async (fate, at) => {
