@@ -1,109 +1,81 @@
 import { API_LIMITS } from '../api/index.ts';
 
+const DAY_MS = 24 * 60 * 60 * 1000;
+
 /**
  * Limits of the state machine. They affect answers, so all members must use the same values. No
  * command line flag sets them, and changing one makes a new version. A command may carry higher
  * limits for its values and its answer.
  */
-export interface KvLimits {
+const DEFAULTS = {
   /**
    * Bytes of one value. It equals the largest Put, so any value read can be written back. An Append
    * beyond it is refused with TOO_LARGE and not applied.
    */
-  readonly valueBytesMax: number;
+  valueBytesMax: API_LIMITS.requestBytesMax,
   /** Key and value bytes in one answer; beyond it TOO_LARGE, and a command is not applied. */
-  readonly answerBytesMax: number;
+  answerBytesMax: 8 * 1024 * 1024,
   /** Sessions at one time; beyond it SESSIONS_FULL. From level 7, named ones count apart. */
-  readonly sessionsMax: number;
+  sessionsMax: 250_000,
   /** Answers that one session keeps; when reached, its next command is SESSION_WINDOW_FULL. */
-  readonly sessionAnswersMax: number;
+  sessionAnswersMax: 8192,
   /**
    * Bytes of answers that one session keeps, checked before a command: one answer may exceed it.
    */
-  readonly sessionAnswerBytesMax: number;
+  sessionAnswerBytesMax: 8 * 1024 * 1024,
   /** Nonces of replaced incarnations that a named session remembers. */
-  readonly sessionOldNoncesMax: number;
+  sessionOldNoncesMax: 16,
   /** Shortest idle timeout of a session, in milliseconds of log time. */
-  readonly sessionTtlMsMin: number;
+  sessionTtlMsMin: 1_000,
   /** Longest idle timeout of a session, in milliseconds of log time. */
-  readonly sessionTtlMsMax: number;
+  sessionTtlMsMax: 31 * DAY_MS,
   /** Leases at one time; beyond it LEASES_FULL. From level 7, new fixed ones do not count. */
-  readonly leasesMax: number;
+  leasesMax: 250_000,
   /** Shortest time to live of a lease, milliseconds of log time: less is raised to it. */
-  readonly leaseTtlMsMin: number;
+  leaseTtlMsMin: 2_000,
   /**
    * Rows that expiry may remove at the start of a batch, for sessions and for leases separately.
    * The rest waits for the next batch. All keys of one lease are always removed together.
    */
-  readonly expiryRowsPerBatchMax: number;
+  expiryRowsPerBatchMax: 4096,
   /** Alarms raised by hand at one time; beyond it INVALID_ARGUMENT. */
-  readonly alarmsMax: number;
+  alarmsMax: 100,
   /** Users at one time. Deleting a role scans all of them at once, in about 50 ms. */
-  readonly usersMax: number;
+  usersMax: 10_000,
   /** Roles at one time. */
-  readonly rolesMax: number;
+  rolesMax: 10_000,
   /** Bytes of the name of a user or a role. */
-  readonly authNameBytesMax: number;
+  authNameBytesMax: 1536,
   /**
    * Bytes of the row of a user with its roles, or of a role with its permissions. From level 3 on,
    * a long key counts like the longest short one.
    */
-  readonly authRowBytesMax: number;
-  /** Quotas of prefixes at one time. */
-  readonly quotasMax: number;
-  /** Bytes of their prefixes together, which stay in memory. Only long prefixes reach it. */
-  readonly quotaPrefixesBytesMax: number;
-  /** Keys, and bytes of keys and values, that a new quota counts in one batch. */
-  readonly quotaKeysPerBatch: number;
-  readonly quotaBytesPerBatch: number;
-  /** Tokens at one time. A further login ends the next to expire; below level 7 it is refused. */
-  readonly tokensMax: number;
-  /** Shortest and longest idle timeout of a token, in milliseconds of log time. */
-  readonly tokenTtlMsMin: number;
-  readonly tokenTtlMsMax: number;
-  /** History rows that compaction scans per batch, plus two for each change in the batch. */
-  readonly compactionRowsPerBatch: number;
-  /** Upper limit on those rows, however many changes the batch makes. */
-  readonly compactionRowsPerBatchMax: number;
-  /** Bytes that compaction scans per batch, plus twice the bytes written. The same for removals. */
-  readonly compactionBytesPerBatch: number;
-  /** History that is marked before a sweep. These bound the marks' memory, and a second scan. */
-  readonly compactionWindowRowsMax: number;
-  readonly compactionWindowBytesMax: number;
-}
-
-const DAY_MS = 24 * 60 * 60 * 1000;
-
-export const KV_LIMITS: KvLimits = {
-  valueBytesMax: API_LIMITS.requestBytesMax,
-  answerBytesMax: 8 * 1024 * 1024,
-  sessionsMax: 250_000,
-  sessionAnswersMax: 8192,
-  sessionAnswerBytesMax: 8 * 1024 * 1024,
-  sessionOldNoncesMax: 16,
-  sessionTtlMsMin: 1_000,
-  sessionTtlMsMax: 31 * DAY_MS,
-  leasesMax: 250_000,
-  leaseTtlMsMin: 2_000,
-  expiryRowsPerBatchMax: 4096,
-  alarmsMax: 100,
-  usersMax: 10_000,
-  rolesMax: 10_000,
-  authNameBytesMax: 1536,
   authRowBytesMax: 256 * 1024,
+  /** Quotas of prefixes at one time. */
   quotasMax: 10_000,
+  /** Bytes of their prefixes together, which stay in memory. Only long prefixes reach it. */
   quotaPrefixesBytesMax: 16 * 1024 * 1024,
+  /** Keys, and bytes of keys and values, that a new quota counts in one batch. */
   quotaKeysPerBatch: 256,
   quotaBytesPerBatch: 4 * 1024 * 1024,
+  /** Tokens at one time. A further login ends the next to expire; below level 7 it is refused. */
   tokensMax: 100_000,
+  /** Shortest and longest idle timeout of a token, in milliseconds of log time. */
   tokenTtlMsMin: 1_000,
   tokenTtlMsMax: 31 * DAY_MS,
+  /** History rows that compaction scans per batch, plus two for each change in the batch. */
   compactionRowsPerBatch: 256,
+  /** Upper limit on those rows, however many changes the batch makes. */
   compactionRowsPerBatchMax: 8192,
+  /** Bytes that compaction scans per batch, plus twice the bytes written. The same for removals. */
   compactionBytesPerBatch: 1024 * 1024,
+  /** History that is marked before a sweep. These bound the marks' memory, and a second scan. */
   compactionWindowRowsMax: 256 * 1024,
   compactionWindowBytesMax: 64 * 1024 * 1024,
 };
+
+export type KvLimits = Readonly<typeof DEFAULTS>;
+export const KV_LIMITS: KvLimits = DEFAULTS;
 
 /** Costs of mark and sweep, in scanned rows and bytes. They affect rows, like `KV_LIMITS`. */
 export const SWEEP_COSTS = {

@@ -1,75 +1,53 @@
 import { assert } from '../lib/index.ts';
 
 /** Bounds of the transport. Bytes, milliseconds or counts, as the name's end says. */
-export interface TransportLimits {
+const DEFAULTS = {
   /** Payload of one frame on the control lane. */
-  readonly controlFrameBytesMax: number;
-  /** Payload of one frame on the append lane; the largest log entry must fit. */
-  readonly appendFrameBytesMax: number;
-  /** Payload of one frame on the bulk lane; a chunk of a snapshot must fit with its position. */
-  readonly bulkFrameBytesMax: number;
-  /** Messages that wait for one peer's control lane. */
-  readonly controlQueueMessagesMax: number;
-  /** Their encoded size; one message always fits. */
-  readonly controlQueueBytesMax: number;
-  /** Messages that wait for one peer's append lane. */
-  readonly appendQueueMessagesMax: number;
-  /** Their encoded size; one message always fits. Raft's smaller window usually limits first. */
-  readonly appendQueueBytesMax: number;
-  /** Chunks that wait for one peer's bulk lane. */
-  readonly bulkQueueMessagesMax: number;
-  /** Their encoded size; one chunk always fits. */
-  readonly bulkQueueBytesMax: number;
-  /** An outgoing bulk connection that sent nothing for this long is closed. */
-  readonly bulkIdleMs: number;
-  /** Frames gathered into one socket write; one frame always fits. */
-  readonly writeBytesMax: number;
-  /** One attempt to connect may take this long, while newer and shorter ones go on beside it. */
-  readonly slowDialMs: number;
-  /** From connection to completed handshake, on either side. */
-  readonly handshakeTimeoutMs: number;
-  /** A side that wrote nothing for this long sends a keep-alive; also the transport's tick. */
-  readonly keepAliveMs: number;
-  /** A connection on which nothing was heard for this long is cut; about one election timeout. */
-  readonly linkTimeoutMs: number;
-  /** Wait before the first new attempt after a loss. */
-  readonly backoffMinMs: number;
-  /** Longest wait between two attempts. */
-  readonly backoffMaxMs: number;
-  /** Time between two lookups of the addresses of silent peers, and the longest wait for one. */
-  readonly lookUpIntervalMs: number;
-  /** `onUnreachable` is called at most this often for one peer. */
-  readonly unreachableIntervalMs: number;
-  /** Accepted connections with an unfinished handshake. Beyond this, the oldest is closed. */
-  readonly pendingConnectionsMax: number;
-  /** Members outside the configured peers that may be connected to us. */
-  readonly guestsMax: number;
-}
-
-/** Defaults. */
-export const TRANSPORT_LIMITS: TransportLimits = {
   controlFrameBytesMax: 64 * 1024,
+  /** Payload of one frame on the append lane; the largest log entry must fit. */
   appendFrameBytesMax: 16 * 1024 * 1024,
+  /** Payload of one frame on the bulk lane; a chunk of a snapshot must fit with its position. */
   bulkFrameBytesMax: 1088 * 1024,
+  /** Messages that wait for one peer's control lane. */
   controlQueueMessagesMax: 4096,
+  /** Their encoded size; one message always fits. */
   controlQueueBytesMax: 1024 * 1024,
+  /** Messages that wait for one peer's append lane. */
   appendQueueMessagesMax: 1024,
+  /** Their encoded size; one message always fits. Raft's smaller window usually limits first. */
   appendQueueBytesMax: 64 * 1024 * 1024,
+  /** Chunks that wait for one peer's bulk lane. */
   bulkQueueMessagesMax: 32,
+  /** Their encoded size; one chunk always fits. */
   bulkQueueBytesMax: 8 * 1088 * 1024,
+  /** An outgoing bulk connection that sent nothing for this long is closed. */
   bulkIdleMs: 10_000,
+  /** Frames gathered into one socket write; one frame always fits. */
   writeBytesMax: 256 * 1024,
+  /** One attempt to connect may take this long, while newer and shorter ones go on beside it. */
   slowDialMs: 30_000,
+  /** From connection to completed handshake, on either side. */
   handshakeTimeoutMs: 5000,
+  /** A side that wrote nothing for this long sends a keep-alive; also the transport's tick. */
   keepAliveMs: 250,
+  /** A connection on which nothing was heard for this long is cut; about one election timeout. */
   linkTimeoutMs: 1000,
+  /** Wait before the first new attempt after a loss. */
   backoffMinMs: 50,
+  /** Longest wait between two attempts. */
   backoffMaxMs: 1000,
+  /** Time between two lookups of the addresses of silent peers, and the longest wait for one. */
   lookUpIntervalMs: 2000,
+  /** `onUnreachable` is called at most this often for one peer. */
   unreachableIntervalMs: 1000,
+  /** Accepted connections with an unfinished handshake. Beyond this, the oldest is closed. */
   pendingConnectionsMax: 64,
+  /** Members outside the configured peers that may be connected to us. */
   guestsMax: 16,
 };
+
+export type TransportLimits = Readonly<typeof DEFAULTS>;
+export const TRANSPORT_LIMITS: TransportLimits = DEFAULTS;
 
 /** Bounds that are part of the wire format: changing one is a change of the protocol. */
 export const WIRE_LIMITS = {

@@ -1,67 +1,48 @@
-/** Counters since the transport was opened. They only grow. */
-export interface TransportMetrics {
+const ZEROS = {
   /** Frames and bytes handed to connections, keep-alives and handshakes included. */
-  readonly framesSent: number;
-  readonly bytesSent: number;
+  framesSent: 0,
+  bytesSent: 0,
   /** Frames that passed their checks, and bytes that arrived. */
-  readonly framesReceived: number;
-  readonly bytesReceived: number;
+  framesReceived: 0,
+  bytesReceived: 0,
   /** Chunks of snapshots handed to connections, and the bytes of the snapshots in them. */
-  readonly chunksSent: number;
-  readonly chunkBytesSent: number;
+  chunksSent: 0,
+  chunkBytesSent: 0,
   /** Chunks that arrived, and the bytes of the snapshots in them. */
-  readonly chunksReceived: number;
-  readonly chunkBytesReceived: number;
+  chunksReceived: 0,
+  chunkBytesReceived: 0,
   /** Messages not sent: the lane's queue was full. */
-  readonly droppedQueueFull: number;
+  droppedQueueFull: 0,
   /** Messages not sent: no connection, or it broke while they waited. */
-  readonly droppedUnconnected: number;
+  droppedUnconnected: 0,
   /** Messages not sent: to ourselves or to a member that is neither peer nor guest. */
-  readonly droppedUnknownReceiver: number;
+  droppedUnknownReceiver: 0,
   /** Messages not sent: larger than a frame may be. */
-  readonly droppedOversized: number;
+  droppedOversized: 0,
   /** Queued heartbeats that gave way to newer ones. */
-  readonly superseded: number;
+  superseded: 0,
   /** Messages received and dropped: not from the connection's member, or not to us. */
-  readonly droppedMisaddressed: number;
+  droppedMisaddressed: 0,
   /** Handshakes completed, on either side. */
-  readonly handshakesCompleted: number;
+  handshakesCompleted: 0,
   /** Hellos that we rejected. */
-  readonly rejectionsSent: number;
+  rejectionsSent: 0,
   /** Our hellos that were rejected, and welcomes of the wrong cluster or member. */
-  readonly rejectionsReceived: number;
+  rejectionsReceived: 0,
   /** Connections closed because of bytes that break the protocol. */
-  readonly badFrames: number;
+  badFrames: 0,
   /** Connections cut for silence or for a handshake that took too long. */
-  readonly timeouts: number;
+  timeouts: 0,
   /** Accepted connections dropped to make room for newer ones. */
-  readonly pendingEvicted: number;
-}
+  pendingEvicted: 0,
+};
+
+/** Counters since the transport was opened. They only grow. */
+export type TransportMetrics = Readonly<TransportCounters>;
 
 /** The writable form of the counters. */
-export type TransportCounters = { -readonly [Name in keyof TransportMetrics]: number };
+export type TransportCounters = typeof ZEROS;
 
 export function newCounters(): TransportCounters {
-  return {
-    framesSent: 0,
-    bytesSent: 0,
-    framesReceived: 0,
-    bytesReceived: 0,
-    chunksSent: 0,
-    chunkBytesSent: 0,
-    chunksReceived: 0,
-    chunkBytesReceived: 0,
-    droppedQueueFull: 0,
-    droppedUnconnected: 0,
-    droppedUnknownReceiver: 0,
-    droppedOversized: 0,
-    superseded: 0,
-    droppedMisaddressed: 0,
-    handshakesCompleted: 0,
-    rejectionsSent: 0,
-    rejectionsReceived: 0,
-    badFrames: 0,
-    timeouts: 0,
-    pendingEvicted: 0,
-  };
+  return { ...ZEROS };
 }
