@@ -83,6 +83,23 @@ test.each([
   }),
 );
 
+test.each([1, 9])('only force pairs other items by their places (pendingMax %i)', (pendingMax) =>
+  withJob(async (scene) => {
+    const items = itemsOf('abc', { dpi: 300 });
+    const first = { items: itemsOf('abc'), pendingMax };
+    const { end, started } = await deploy(scene, first, { items, pendingMax });
+    expect(end).toContain('by their places, retry job "a" with force');
+    await scene.jobs.retry('a');
+    expect(await scene.end()).toContain('items differ');
+    const last = items.splice(-1);
+    await scene.jobs.retry('a', { force: true });
+    expect(await scene.end()).toMatch(/items differ.*retry the job$/);
+    items.push(...last);
+    await scene.jobs.retry('a');
+    expect([await scene.end(), started.join('')]).toEqual(['abc', 'abc']);
+  }),
+);
+
 test('for any two lists of the same items, each child gets the place of an equal item', () => {
   const listOf = (n: number): string[] => [...n.toString(4).replaceAll('0', '')];
   for (let n = 0; n < 32 * 32; n++) {

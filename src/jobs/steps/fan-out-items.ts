@@ -42,7 +42,7 @@ interface Given extends Pick<FanOutOptions, 'itemKey'> {
   readonly onMeasured: (size: { count: number; characters: number }) => void;
 }
 
-const UNCHANGED: Pairing = { isComplete: true, placeOf: (child) => child };
+export const UNCHANGED: Pairing = { isComplete: true, placeOf: (child) => child };
 
 /** The items that one run gives to a call of `fanOut`. */
 export class FanOutItems {

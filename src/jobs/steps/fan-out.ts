@@ -31,8 +31,9 @@ import type { Call } from './checkpoint-store.ts';
 import { endOf, nextReadMs, type ParentsCall, parentOf, statusOfChild, storeEnd } from './child.ts';
 import { checkGroup } from './child-groups.ts';
 import { putEvent } from './events.ts';
-import { FanOutItems } from './fan-out-items.ts';
+import { FanOutItems, type Pairing, UNCHANGED } from './fan-out-items.ts';
 import { FanOutLog } from './fan-out-log.ts';
+import { isWaived, toForce, withCheck } from './replay-check.ts';
 import type { AwaitedEnds, Waits } from './waits.ts';
 
 /*
@@ -283,8 +284,8 @@ export class FanOut {
   async #add(log: FanOutLog, indexes: readonly number[], state: FanOutLog['state']): Promise<void> {
     const { items, siblings, hasThrown } = this.#given;
     const { queue: _queue, pendingMax: _max, itemKey: _key, ...options } = this.#given.options;
-    const { isComplete, placeOf } = await this.#items.pairWith(state);
-    if (indexes.length > 0 && !isComplete) throw this.#changedItemsError();
+    const { isComplete, placeOf } = await this.#pairing(state);
+    if (indexes.length > 0 && !isComplete) throw this.#changedItemsError(state);
     const order = fanOutOrder(orderOf(this.#call.taken.entry.key));
     const { lengths } = await this.#items.measure();
     const sizes = indexes.map((index) => bytesOfJob() + (lengths[placeOf(index)] ?? 0));
@@ -305,11 +306,23 @@ export class FanOut {
     if (stored !== null) log.state = stored;
   }
 
-  #changedItemsError(): KvError {
+  /** Items such as signed URLs cannot be made again, so `force` pairs them by their places. */
+  async #pairing(state: FanOutLog['state']): Promise<Pairing> {
+    const { store, items, what } = this.#given;
+    const pairing = await this.#items.pairWith(state);
+    const isForced = items.length === state.total && isWaived(store, `items of ${what}`);
+    return !pairing.isComplete && isForced ? UNCHANGED : pairing;
+  }
+
+  #changedItemsError({ total }: FanOutLog['state']): KvError {
+    const { items, what } = this.#given;
     const advice =
       "Compute them only from the job's data and the results of steps. If a deployment has " +
       'changed their form, let itemKey return each item or key as it was before, and retry the job';
-    return this.#invalid(`its items differ from those of an earlier run. ${advice}`);
+    const said = `its items differ from those of an earlier run. ${advice}`;
+    if (items.length !== total) return this.#invalid(said);
+    const forcing = toForce(this.#call, 'pair items and children by their places');
+    return withCheck(this.#invalid(`${said}. ${forcing}`), `items of ${what}`);
   }
 
   #awaitedEnds(log: FanOutLog): AwaitedEnds {
@@ -354,8 +367,8 @@ export class FanOut {
 
   async #results(): Promise<FanOutResult[]> {
     const log = await this.#load();
-    const { isComplete, placeOf } = await this.#items.pairWith(log.state);
-    if (!isComplete) throw this.#changedItemsError();
+    const { isComplete, placeOf } = await this.#pairing(log.state);
+    if (!isComplete) throw this.#changedItemsError(log.state);
     const results = new Array<FanOutResult>(log.state.total);
     await log.forEachEnd(({ index, value, caught }) => {
       const reason =
