@@ -42,10 +42,7 @@ interface Past {
  */
 export class NameCheck {
   readonly #core: Pick<Core, 'ask'>;
-  readonly #options: Pick<
-    CheckedOptions,
-    'strictSeq' | 'refuseExpiredSession' | 'refusesCollision'
-  >;
+  readonly #options: Pick<CheckedOptions, 'strictSeq' | 'refuseExpiredSession'>;
   /** True once the application has got `clerk.session`, so that it may rely on `lastSeq`. */
   #isShown = false;
   #collision: OpenedSession | null = null;
@@ -57,9 +54,8 @@ export class NameCheck {
     this.#options = options;
   }
 
-  /** A numbered write has met a lock's seq in this session. @throws KvError INVALID_ARGUMENT */
+  /** A numbered write has met a lock's seq in this session. */
   noteCollision(session: OpenedSession): void {
-    if (this.#options.refusesCollision) throw collisionError(session);
     if (this.#options.strictSeq) this.#collision = session;
   }
 
