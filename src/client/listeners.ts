@@ -1,6 +1,6 @@
 import { EventEmitter } from 'node:events';
 import { expected, expectFunction } from './arguments.ts';
-import { runOutside } from './coordination/scopes.ts';
+import { keepFences } from './coordination/scopes.ts';
 
 /** Listeners of a fixed set of events. A misspelt event is refused, since it would never come. */
 export class Listeners<Events> {
@@ -11,10 +11,16 @@ export class Listeners<Events> {
     this.#names = names;
   }
 
-  /** @throws KvError INVALID_ARGUMENT */
+  /**
+   * The listener belongs to the locks around this call, and not to those of the loop that emits.
+   * @throws KvError INVALID_ARGUMENT
+   */
   on<E extends keyof Events & string>(name: E, listener: (event: Events[E]) => void): void {
     this.#check(name, listener);
-    this.#emitter.on(name, listener);
+    const run = keepFences();
+    const call = (event: Events[E]): void => run(() => listener(event));
+    // The emitter finds a wrapper by this field, as it does those of `once`.
+    this.#emitter.on(name, Object.assign(call, { listener }));
   }
 
   /** @throws KvError INVALID_ARGUMENT */
@@ -25,12 +31,11 @@ export class Listeners<Events> {
 
   /**
    * Calls the listeners in a microtask, so one that throws or calls back cannot disturb the caller.
-   * They do not belong to a lock whose work has begun the loop or the connection that emits.
    * Returns false if there are none.
    */
   emit<E extends keyof Events & string>(name: E, event: Events[E]): boolean {
     if (this.#emitter.listenerCount(name) === 0) return false;
-    queueMicrotask(() => runOutside(() => this.#emitter.emit(name, event)));
+    queueMicrotask(() => this.#emitter.emit(name, event));
     return true;
   }
 

@@ -209,6 +209,28 @@ test('the listeners of a map that lost work has opened may write', async () => {
   await map.close();
 });
 
+test.each([
+  [true, 'LEASE_LOST'],
+  [false, 'ran'],
+])(
+  'if the work that has added a listener loses its lock: %s, its write: %s',
+  async (loses, end) => {
+    const { world, clerk, other, breakLock } = await scene();
+    const map = await world.run(clerk.follow('flag'));
+    const ends = deferred<string>();
+    const write = () => clerk.increment('k').then(() => 'ran');
+    const removed = (): void => ends.resolve('removed');
+    const work = async (): Promise<void> => {
+      map.on('change', removed).off('change', removed);
+      map.on('change', () => write().then(ends.resolve, ({ code }) => ends.resolve(code)));
+      if (loses) await breakLock();
+    };
+    await world.run(withLock(clerk, 'lock', work));
+    expect(await world.run(other.put('flag', '').then(() => ends.promise))).toBe(end);
+    await map.close();
+  },
+);
+
 test('a transaction that is too large only with its fence names the lock', async () => {
   const { world, clerk } = await scene();
   const compares = upTo(128).map((at) => ({ key: `read/${at}`, version: 0 }));

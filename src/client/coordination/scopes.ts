@@ -129,6 +129,13 @@ export function runOutside<T>(work: () => T): T {
   return storage.getStore() === undefined ? work() : storage.run(OUTSIDE, work);
 }
 
+/** The result runs later work behind the fences of this call, whoever starts that work. */
+export function keepFences(): <T>(work: () => T) => T {
+  const fences = enclosingFences();
+  return (work) =>
+    fences.some(isInForce) ? storage.run({ scopes: [], fences }, work) : runOutside(work);
+}
+
 /** Outermost first. The fence of a lost key outlasts its work, because parts of that may go on. */
 export function enclosingFences(): readonly Fence[] {
   const { fences } = (tracked > 0 && storage.getStore()) || OUTSIDE;
