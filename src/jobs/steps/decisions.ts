@@ -66,6 +66,13 @@ export class Decisions {
     return this.#lastNumber >= DECISIONS_MAX;
   }
 
+  /** The open decisions that came after the handler's last outcome, and before its next one. */
+  get due(): StoredDecision[] {
+    const { last } = this.#store.order;
+    const place = last === null ? undefined : this.#store.placeOf(last.key);
+    return this.#open.filter(({ isDirect, after }) => !isDirect && after === place);
+  }
+
   /** See replay-check.ts. */
   get check(): string {
     return CHECK + this.#lastNumber;

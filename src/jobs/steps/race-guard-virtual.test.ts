@@ -127,7 +127,7 @@ slow('a loser that ends after an await of its own gets no step, and no result', 
     const choose: Choice = (run, slow) =>
       Promise.race([slow().then(() => ship(run)), late(run).then((value) => wait(5, value))]);
     work(acting(choose, acted), QUIET);
-    await expect(jobs.result('a')).rejects.toThrow('has not reached "ship"');
+    await expect(jobs.result('a')).rejects.toThrow('its old winner after "ship"');
     expect(acted).toEqual(['ship']);
   }),
 );
@@ -296,3 +296,41 @@ test('a decision is stored as in the fixture', async () => {
   });
   await expect(`${text}\n`).toMatchFileSnapshot(fileURLToPath(FIXTURE));
 });
+
+test('a pool replays at once if each task ends with an await outside steps', () =>
+  withJob(async ({ work, end }) => {
+    const handler: JobHandler = async (_, run) => {
+      const running = new Set<Promise<unknown>>();
+      for (const [at, ms] of [300, 500, 700, 210, 900, 15, 400, 195, 600, 100].entries()) {
+        const task: Promise<unknown> = run
+          .step(`item-${at}`, () => wait(ms))
+          .then(() => wait(20))
+          .then(() => running.delete(task));
+        if (running.add(task).size === 3) await Promise.race(running);
+      }
+      await Promise.all(running);
+      await run.sleep('night', 10_000);
+    };
+    const startMs = Date.now();
+    work(handler, QUIET);
+    expect(await end()).toBeUndefined();
+    expect(Date.now() - startMs).toBeLessThan(13_000);
+  }));
+
+test('races that do not come again delay a replay by only a few seconds', () =>
+  withJob(async ({ work, end }) => {
+    const handler: JobHandler = async ({ run: count }, run) => {
+      const items = async (): Promise<void> => {
+        for (let at = 0; at < 10; at++) {
+          const item = run.step(`item-${at}`, () => wait(5)).then(() => wait(5));
+          await (count === 1 ? Promise.race([item, new Promise(() => {})]) : item);
+        }
+        await run.sleep('night', 10_000);
+      };
+      await Promise.race([items(), run.waitFor('cancel')]);
+    };
+    const startMs = Date.now();
+    work(handler, QUIET);
+    expect(await end()).toBeUndefined();
+    expect(Date.now() - startMs).toBeLessThan(16_000);
+  }));

@@ -1,5 +1,6 @@
 import { afterPromises, type Timer } from '../../io/index.ts';
 import { deferred } from '../../lib/index.ts';
+import type { StoredDecision } from '../format/index.ts';
 import { failedStepsOf, withCauses } from '../records/step-error.ts';
 import type { Call } from './checkpoint-store.ts';
 import type { BranchEnd, Lack, OpenRace } from './decisions.ts';
@@ -16,7 +17,8 @@ import type { Parts } from './runner-parts.ts';
  *    that. The handler begins new work only after it is stored. The win of a timer, or of an error
  *    that is no step's, is stored only for that work, so that another attempt can do better.
  * 2. A replay repeats the decisions in their order. A branch that contradicts the next one is
- *    *held*, so that the old winner can end first.
+ *    *held*, so that the old winner can end first. Later outcomes wait for a decision, because
+ *    a race that begins after them would be taken for a later one.
  * 3. A call that a run has stored without this guard may have followed any winner. A branch is held
  *    until the handler has made all such calls that came before the branch's outcome.
  * 4. A branch that no outcome has ended may belong to a library, such as the timeout of a query.
@@ -27,6 +29,10 @@ import type { Parts } from './runner-parts.ts';
 
 const PATIENCE_MS = 60_000;
 const INDIRECT_HOLD_MS = 1_000;
+/** Outcomes wait for a decision as long as its race has taken, and a second, up to this time. */
+const PAUSE_MS_MAX = 10_000;
+/** A library's race may not come again, so a run stops waiting after so many pauses in vain. */
+const VAIN_PAUSES_MAX = 3;
 
 interface Race extends OpenRace {
   isOver: boolean;
@@ -63,7 +69,11 @@ export interface GuardOwner {
 export class RaceGuard {
   readonly #call: Call;
   readonly #owner: GuardOwner;
-  #openRaces = 0;
+  readonly #openRaces = new Set<Race>();
+  /** Set while the outcomes wait for a decision. */
+  #pause: { readonly isOver: () => boolean; readonly end: () => void } | null = null;
+  /** The decisions for which they have waited in vain. */
+  readonly #overdue = new Set<StoredDecision>();
   /** The number of outcomes at the handler's last call; null if a race has begun since. */
   #callAt: number | null = null;
   /** The decisions that errors outside steps have won, by key. */
@@ -83,7 +93,7 @@ export class RaceGuard {
 
   /** True if no missing call can be the winner of a race now. */
   get isOutsideRaces(): boolean {
-    return this.#openRaces === 0 && !this.isHolding;
+    return this.#openRaces.size === 0 && !this.isHolding;
   }
 
   /** The branches that the real function gets in place of these. */
@@ -91,14 +101,14 @@ export class RaceGuard {
     const deliveries = this.#owner.parts()?.store.order.deliveries ?? 0;
     const followsCall = this.#callAt === deliveries;
     this.#callAt = null;
-    const place = { depth: this.#openRaces, deliveries, followsCall };
+    const place = { depth: this.#openRaces.size, deliveries, followsCall };
     const start = { ...place, startedMs: Date.now(), branches: 0, calls: [] };
     const race: Race = { ...start, isOver: false, isNew: true, isNamed };
     void afterPromises().then(() => (race.isNew = false));
     let failures = 0;
     for (const branch of branches) {
       const index = race.branches++;
-      if (index === 0) this.#openRaces++;
+      if (index === 0) this.#openRaces.add(race);
       const key = this.#owner.parts()?.store.branches.keyOf(branch);
       if (key !== undefined) race.calls.push(key);
       yield new Promise((resolve, reject) => {
@@ -131,8 +141,31 @@ export class RaceGuard {
     if (this.isHolding) void this.#call.scheduler.turn().then(() => this.#look(null));
   }
 
+  /** Call it before each outcome. A winner behind an `await` outside steps may have to end first. */
+  pauseOutcomes({ decisions, order }: Parts['store']): void {
+    if (this.#openRaces.size === 0 || this.#pause !== null || this.#isClosed) return;
+    if (this.#overdue.size >= VAIN_PAUSES_MAX) return;
+    const sizes = Array.from(this.#openRaces, ({ branches }) => branches);
+    const due = decisions.due.find((it) => sizes.includes(it.branches) && !this.#overdue.has(it));
+    if (due === undefined) return;
+    const { promise, resolve } = deferred<void>();
+    const pauseMs = Math.min(INDIRECT_HOLD_MS + (due.tookMs ?? 0), PAUSE_MS_MAX);
+    const timer = this.#call.context.clock.setTimer(pauseMs, () => {
+      this.#overdue.add(due);
+      end();
+    });
+    const end = (): void => {
+      this.#pause = null;
+      timer.cancel();
+      resolve();
+    };
+    this.#pause = { isOver: () => !decisions.due.includes(due), end };
+    order.holdDuring(promise);
+  }
+
   /** The handler has ended, so no held branch matters any more. */
   noteReturn(): void {
+    this.#pause?.end();
     for (const held of this.#held) {
       if (held.pass === null) held.endTask();
       else this.#drop(held);
@@ -151,6 +184,7 @@ export class RaceGuard {
 
   close(): void {
     this.#isClosed = true;
+    this.#pause?.end();
     for (const held of this.#held) this.#drop(held);
     for (const resolve of this.#onCertain.splice(0)) resolve();
   }
@@ -244,7 +278,8 @@ export class RaceGuard {
   #close(race: Race): void {
     if (race.isOver) return;
     race.isOver = true;
-    this.#openRaces--;
+    this.#openRaces.delete(race);
+    if (this.#pause?.isOver()) this.#pause.end();
     for (const held of this.#held) {
       if (held.end.race !== race || held.pass === null) continue;
       this.#drop(held);

@@ -29,8 +29,10 @@ export function makeParts(call: Call, guard: RaceGuard, isBusy: () => boolean): 
   const store = new CheckpointStore(call);
   store.loaded.catch(call.interrupt);
   store.order.onDelivery = (position) => {
-    if (position === null) guard.lookSoon();
-    else if (guard.isOutsideRaces) store.history.forgetBefore(position);
+    if (position === null) {
+      guard.lookSoon();
+      guard.pauseOutcomes(store);
+    } else if (guard.isOutsideRaces) store.history.forgetBefore(position);
   };
   const admission = new Admission(call, store);
   const waits = new Waits(call, store, admission, isBusy);
