@@ -24,6 +24,11 @@ export class CallHistory {
     return [...this.#open.values()].flat().some((key) => this.#store.rows.has(key));
   }
 
+  /** The calls that lack their outcome in this run, by the key of that outcome. */
+  get openCalls(): Iterable<string> {
+    return this.#open.keys();
+  }
+
   hasCalled(key: string): boolean {
     return this.#called.has(key);
   }

@@ -131,6 +131,7 @@ export class CheckpointStore {
     this.history.noteCall(keys);
     this.replay.noteCall(keys);
     this.gaps.noteCall(keys[0]);
+    this.decisions.noteCall(keys[0]);
   }
 
   /** The stored row of the call with this name. */

@@ -1,4 +1,4 @@
-import { guardName, type StoredDecision } from '../format/index.ts';
+import { guardName, type StoredDecision, startOf } from '../format/index.ts';
 import type { CheckpointStore } from './checkpoint-store.ts';
 
 /** A job stores so many decisions. Its later calls count as unobserved. */
@@ -48,6 +48,11 @@ export class Decisions {
   readonly #store: CheckpointStore;
   /** Those that this run has not repeated, in their order. */
   #open: StoredDecision[] = [];
+  /**
+   * Those from between a step's failure and its `retry`. Such a race may have been in a `catch`, so
+   * it counts only once the handler repeats a call that was open at its end.
+   */
+  readonly #dormant = new Set<StoredDecision>();
   #lastNumber = 0;
   /** The decisions up to this number are waived; null without a waiver. */
   #waived: number | null = null;
@@ -59,7 +64,9 @@ export class Decisions {
 
   /** True while a stored call or decision could contradict a winner. */
   get hasDoubts(): boolean {
-    return this.#open.length > 0 || this.#unobservedBefore(Infinity) !== null;
+    return (
+      this.#open.some((it) => !this.#dormant.has(it)) || this.#unobservedBefore(Infinity) !== null
+    );
   }
 
   get isFull(): boolean {
@@ -70,7 +77,7 @@ export class Decisions {
   get due(): StoredDecision[] {
     const { last } = this.#store.order;
     const place = last === null ? undefined : this.#store.placeOf(last.key);
-    return this.#open.filter(({ isDirect, after }) => !isDirect && after === place);
+    return this.#open.filter((it) => !it.isDirect && it.after === place && !this.#dormant.has(it));
   }
 
   /** See replay-check.ts. */
@@ -95,15 +102,33 @@ export class Decisions {
       return !isDirect || (Boolean(outcome) && (Object(outcome).position ?? 0) === afterPosition);
     };
     this.#open = rows.flatMap(([number, row]) =>
-      number > (this.#waived ?? 0) && stands(row) && !this.#store.history.isUndone(row.atMs)
-        ? row
-        : [],
+      number > (this.#waived ?? 0) && stands(row) ? row : [],
     );
+    const { history } = this.#store;
+    for (const row of this.#open) if (history.isUndone(row.atMs)) this.#dormant.add(row);
+    for (const key of history.openCalls) this.noteCall(key);
+  }
+
+  /** Takes the key of a call's outcome. */
+  noteCall(key: string): void {
+    if (this.#dormant.size === 0) return;
+    const store = this.#store;
+    const attempts = store.row('retries', store.nameOf(key));
+    const row = store.get(key) ?? attempts;
+    // A step keeps its first start through a `retry`.
+    if (row === null || attempts?.reopenedMs !== undefined) return;
+    const { position = Number.POSITIVE_INFINITY } = row;
+    for (const decision of this.#dormant) {
+      const { atMs, afterPosition, isEarly } = decision;
+      const wasOpen = isEarly ? position > afterPosition : position >= afterPosition;
+      if (wasOpen && startOf(row) < atMs) this.#dormant.delete(decision);
+    }
   }
 
   /** A decision that this end repeats is used up. */
   judge(end: BranchEnd): Verdict {
     for (const [at, decision] of this.#open.entries()) {
+      if (this.#dormant.has(decision)) continue;
       const relation = this.#compare(end, decision);
       if (relation === 'contradicts') return this.#lackOf(decision);
       if (relation === 'unrelated') continue;

@@ -195,6 +195,24 @@ slow('a race in a catch blocks no later one after a retry', () =>
   }),
 );
 
+test.each([300, 3_000])('a retry keeps a race against %i ms, but not the one in a catch', (ms) =>
+  withJob(async ({ jobs, work, end }) => {
+    let isDown = true;
+    work(async (_, run) => {
+      const alert = () => Promise.race([ship(run, 'alert').then(), run.waitFor('no').then()]);
+      await run.step('pack', () => isDown && down()).catch(alert);
+      const shipping = wait(isDown ? 10 : 5_000).then(() => ship(run));
+      const winner = await Promise.race([shipping, run.sleep('deadline', ms)]);
+      await run.sleep('night', 1_000);
+      return isDown ? down() : winner;
+    }, QUIET);
+    expect(await end()).toContain('503');
+    isDown = false;
+    await jobs.retry('a', { from: 'pack' });
+    expect(await end()).toBe('ship');
+  }),
+);
+
 /** As a driver that gives each query a time limit. With 0, it has the answer in its cache. */
 const query = (ms: number) => Promise.race([ms > 0 && wait(ms), wait(500).then(down)]);
 
