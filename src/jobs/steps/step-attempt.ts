@@ -24,6 +24,9 @@ import { nextState, type RunEnd, STORE_ERRORS_MAX } from '../run/retry-policy.ts
 import type { StepLocation } from './admission.ts';
 import type { Call, CheckpointStore } from './checkpoint-store.ts';
 
+/** A step's `key` must fit into an HTTP header, which cannot hold these characters. */
+const NO_HEADER_TEXT = /[^ -~\xa0-\xff]+/g;
+
 /** One call of a step's function. */
 export class StepScope implements Scope {
   readonly what: string;
@@ -140,8 +143,8 @@ async function callWork(step: OpenStep, tx: HandlerTx): Promise<unknown> {
   const { timeoutMs } = step.options;
   const { signal } = call.stop;
   const attempt = (store.row('retries', name)?.attempts ?? 0) + 1;
-  // A worker of another version may repeat this attempt, so the key must never change.
-  const key = `${orderOf(call.taken.entry.key)}:${name}`;
+  const safeName = name.replace(NO_HEADER_TEXT, encodeURIComponent);
+  const key = `${orderOf(call.taken.entry.key)}:${safeName}`;
   const given = { tx: tx.shown, key, attempt };
   const scope = new StepScope(step, tx);
   const work = async (run: StepRun): Promise<unknown> => {
