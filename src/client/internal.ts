@@ -22,7 +22,9 @@ export { Renewal } from './coordination/renewal.ts';
 export {
   abandonScope,
   currentOwner,
+  enclosingFences,
   type Fence,
+  keepFences,
   locksSince,
   markScopes,
   runAsOwner,

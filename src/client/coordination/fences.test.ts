@@ -126,7 +126,7 @@ test('other clerks, other callers, inner locks and a worker stay free after a lo
     await expect(clerk.increment('n')).rejects.toThrow('has lost the lock "lock"');
     isLost.resolve();
     await Promise.all([beside, other.increment('n'), withLock(clerk, 'inner', () => {})]);
-    await jobs.add('', { id: 'a' });
+    await queue(other, 'q').add('', { id: 'a' });
     await jobs.result('a');
     stop.abort();
     await worker;
@@ -135,6 +135,27 @@ test('other clerks, other callers, inner locks and a worker stay free after a lo
   expect(await world.run(other.get('n'))).toBe('3');
   expect((await world.run(other.range({ prefix: 'inner/' }))).count).toBe(0);
 });
+
+test.each([{}, { deduplication: { id: 'd', replace: true } }])(
+  'an add with %j needs its own lock, and no other',
+  async (options) => {
+    const { world, clerk, breakLock } = await scene();
+    const [jobs, isLost] = [queue(clerk, 'q'), deferred<void>()];
+    const add = () =>
+      jobs.add('', options).then(
+        () => 'ran',
+        ({ code }) => code,
+      );
+    const beside = isLost.promise.then(add);
+    const work = async (): Promise<string[]> => {
+      const held = await add();
+      await breakLock();
+      isLost.resolve();
+      return [held, await add(), await beside];
+    };
+    expect(await world.run(withLock(clerk, 'lock', work))).toEqual(['ran', 'LEASE_LOST', 'ran']);
+  },
+);
 
 test('resolve does not take a failed fence for the write', async () => {
   const { world, clerk, breakLock } = await scene();

@@ -1,6 +1,6 @@
 import { KvError } from '../../api/index.ts';
 import type { CallOptions, Clerk, Step, Transaction, ValueAs } from '../../client/index.ts';
-import { runOutside, unfenced } from '../../client/internal.ts';
+import { enclosingFences, type Fence, keepFences, runOutside } from '../../client/internal.ts';
 import { type Clock, nextTick } from '../../io/index.ts';
 import { contextOf, perClerk } from '../../work/index.ts';
 import {
@@ -59,6 +59,8 @@ interface Request {
   readonly fresh: NewJob;
   /** The last part of its order. */
   readonly count: string;
+  /** Runs a write behind the locks around the call. A held request starts in another context. */
+  readonly fenced: ReturnType<typeof keepFences>;
   readonly resolve: (added: boolean | Promise<boolean>) => void;
   readonly reject: (error: unknown) => void;
 }
@@ -70,8 +72,9 @@ interface Part extends Share {
 /** Gives the options of a call's next request. */
 type Calls = () => CallOptions;
 
-/** Adds of one turn of the event loop that have the same signal and timeout. */
+/** Adds of one turn of the event loop that have the same signal, timeout and locks. */
 interface Turn {
+  readonly fence: Fence | undefined;
   readonly calls: CallOptions;
   readonly requests: [Request, ...Request[]];
 }
@@ -200,12 +203,15 @@ export class Producer {
   async #addUnique(fresh: NewJob, given: Deduplication, calls: Calls): Promise<AddOutcome> {
     const names = [`key ${given.id}`, ...groupNamesOf(fresh.job)];
     const body = (tx: Transaction) => this.#addUniqueIn(tx, fresh, given, calls, false);
+    const fenced = keepFences();
     const outcome = await fresh.source
       .callOrder(this.#clock)
       .run(names, calls(), () =>
         fresh.source
           .routeTo(this.#uniqueWindow)
-          .send(fresh.value.length, calls, (own) => this.#clerk.atomically(body, unfenced(own))),
+          .send(fresh.value.length, calls, (own) =>
+            fenced(() => this.#clerk.atomically(body, own)),
+          ),
       );
     if (outcome.added) countAdd(this.#keys, fresh.job);
     return outcome;
@@ -253,10 +259,12 @@ export class Producer {
 
   #addSoon(fresh: NewJob, calls: CallOptions): Promise<boolean> {
     return new Promise((resolve, reject) => {
-      const request = { fresh, count: this.#count(), resolve, reject };
+      const request = { fresh, count: this.#count(), fenced: keepFences(), resolve, reject };
+      const fence = enclosingFences().at(-1);
       const turn = this.#turn;
       if (
         turn !== null &&
+        turn.fence === fence &&
         turn.calls.signal === calls.signal &&
         turn.calls.timeoutMs === calls.timeoutMs
       ) {
@@ -264,7 +272,7 @@ export class Producer {
         return;
       }
       this.#endTurn();
-      this.#turn = { calls, requests: [request] };
+      this.#turn = { fence, calls, requests: [request] };
       nextTick(() => this.#endTurn());
     });
   }
@@ -334,7 +342,7 @@ export class Producer {
     try {
       const characters = parts.reduce((sum, part) => sum + part.characters, 0);
       const { results } = await route.send(characters, calls, (own) =>
-        this.#clerk.txn({ success }, own),
+        (parts[0]?.request.fenced ?? runOutside)(() => this.#clerk.txn({ success }, own)),
       );
       for (const [at, step] of lastSteps.entries()) {
         const result = step === null ? null : results[step];
