@@ -2,10 +2,13 @@
  * A restore raises the revision above all that the lost cluster can have reached, and keeps the
  * snapshot's history. The revisions between the two are a gap. Only a client of the lost cluster
  * can name one, and it may have seen writes that are gone. So such a revision counts as compacted.
+ *
+ * After a repair, a gap also holds the survivor's writes that were not known to be committed. The
+ * lost cluster may have given their revisions to other writes.
  */
 
 export interface RevisionGap {
-  /** The snapshot's revision, which can still be read. */
+  /** The last revision that is known to be committed. It can still be read. */
   readonly after: number;
   /** The raised revision, at which the new life begins. */
   readonly end: number;
@@ -22,7 +25,7 @@ export function gapEndFrom(gaps: readonly RevisionGap[], from: number): number |
   return end === from ? null : end;
 }
 
-/** The revision that lies `count` writes before this one; at least 0. A gap holds no write. */
+/** The revision that lies `count` writes before this one; at least 0. No gap counts. */
 export function revisionBefore(
   gaps: readonly RevisionGap[],
   revision: number,

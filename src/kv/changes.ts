@@ -4,6 +4,7 @@ import {
   type ChangesRequest,
   isInside,
   type KeyValue,
+  type RevisionGap,
 } from '../api/index.ts';
 import { EMPTY_BYTES } from '../lib/index.ts';
 import { changeAt } from './mvcc-past.ts';
@@ -21,6 +22,7 @@ export interface HistorySpan {
   readonly compactRevision: number;
   /** The newest revision. */
   readonly revision: number;
+  readonly gaps: readonly RevisionGap[];
 }
 
 /** One page; `from` is not compacted. Keys and values are views, see `OrderedStore`. */
@@ -32,6 +34,8 @@ export function changesFrom(
   const { from, range, changesMax, bytesMax, sub = 0 } = request;
   const events: ChangeEvent[] = [];
   const end = span.revision + 1;
+  // No page can begin inside a gap. So the writes in a gap get a whole page of their own.
+  const gapFrom = span.gaps.map(({ after }) => after + 1).find((first) => first > from);
   let looked = 0;
   let bytes = 0;
   let lastRevision = from;
@@ -45,7 +49,8 @@ export function changesFrom(
   for (const { key, value, rest } of tables.range('history', rows)) {
     const { revision, sub: nextSub } = changeIdOf(key);
     const isFull = looked >= changesMax || bytes >= bytesMax;
-    if (isFull && revision !== lastRevision) return { events, next: revision };
+    if (revision === gapFrom || (isFull && revision !== lastRevision))
+      return { events, next: revision };
     if (revision !== lastRevision) before = { events: events.length, looked, bytes };
     lastRevision = revision;
     const pages = Math.max(

@@ -32,8 +32,8 @@ export interface ClusterLife {
   readonly awaitsRevision?: true;
   /** That revision has at most 14 digits, if the present one allows it. */
   readonly isShort?: true;
-  /** The history stays readable below a gap. Otherwise it is compacted. */
-  readonly keepsHistory?: true;
+  /** The history stays readable up to this revision, below a gap. Otherwise it is compacted. */
+  readonly historyUntil?: number;
 }
 
 /** A row of `counters`; part of the replicated state. */
@@ -167,10 +167,11 @@ export function writeClusterRow(writer: ByteWriter, cluster: ClusterState): void
       (previous === null ? 0 : HAS_PREVIOUS) |
       (life.awaitsRevision ? RAISES_REVISION : 0) |
       (life.isShort ? IS_SHORT : 0) |
-      (life.keepsHistory ? KEEPS_HISTORY : 0),
+      (life.historyUntil === undefined ? 0 : KEEPS_HISTORY),
   );
   writer.raw(lifeBytes(id));
   if (previous !== null) writer.raw(lifeBytes(previous));
+  if (life.historyUntil !== undefined) writer.varint(life.historyUntil);
 }
 
 /** A cluster at the first level is founding, with or without a row. @throws ClusterLevelError */
@@ -186,13 +187,13 @@ export function readClusterRow(row: Uint8Array | null): ClusterState {
   }
   const id = hex(reader.raw(LIFE_BYTES));
   const previous = (flags & HAS_PREVIOUS) === 0 ? null : hex(reader.raw(LIFE_BYTES));
-  reader.end();
   const life = { id, previous, isProvisional: (flags & IS_PROVISIONAL) !== 0 };
   const raise = {
     ...((flags & RAISES_REVISION) !== 0 && { awaitsRevision: true as const }),
     ...((flags & IS_SHORT) !== 0 && { isShort: true as const }),
-    ...((flags & KEEPS_HISTORY) !== 0 && { keepsHistory: true as const }),
+    ...((flags & KEEPS_HISTORY) !== 0 && { historyUntil: reader.varint() }),
   };
+  reader.end();
   return { level, life: { ...life, ...raise } };
 }
 

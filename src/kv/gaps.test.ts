@@ -5,16 +5,20 @@ import { type NewLife, provisionalLifeRows } from './position.ts';
 import { Harness, put, text, txn } from './testing/harness.ts';
 
 /** A state with the revisions 2 and 3 that a restore has raised to 1,000. */
-function restored(how: NewLife = { revisionBump: 'short', keepsHistory: true }): Harness {
+function restored(how: NewLife = { revisionBump: 'short', historyUntil: 3 }): Harness {
   const kv = new Harness();
   kv.put('a', '1');
   kv.put('a', '2');
+  return raised(kv, how, 1_000);
+}
+
+function raised(kv: Harness, how: NewLife, revision: number): Harness {
   const rows = provisionalLifeRows((table, key) => kv.store.get(table, key), 'a'.repeat(32), how);
   for (const { table, key, value } of rows) kv.store.put(table, key, value);
   kv.restart();
   const { level } = kv.machine;
   const life = 'b'.repeat(32);
-  kv.applyBytes(encodeClusterCommand({ level, life, isProvisional: false, revision: 1_000 }));
+  kv.applyBytes(encodeClusterCommand({ level, life, isProvisional: false, revision }));
   kv.restart();
   return kv;
 }
@@ -45,6 +49,25 @@ test('a restore keeps the history, and refuses only the watches of the lost revi
   expect(kv.machine.stateHash()).toBe(kv.machine.recomputeStateHash());
 });
 
+test('writes inside a gap stay, and only a watch from before the gap gets them', () => {
+  const kv = new Harness();
+  for (let count = 0; count < 12; count++) kv.put('a', 'x');
+  raised(kv, { revisionBump: 'short', historyUntil: 8 }, 1_000);
+  expect([kv.get('a', 8)?.modRevision, kv.get('a')?.modRevision]).toEqual([8, 13]);
+  expect(kv.read(singleKey(text('a')), { revision: 9 })).toMatchObject({ code: 'COMPACTED' });
+  // A page of nine changes would end inside the gap.
+  const fates = [2, 9, 10, 14].map((from) => watched(kv, from));
+  expect(fates).toEqual([[2, 3, 4, 5, 6, 7, 8], [9, 10, 11, 12, 13], 1_000, 1_000]);
+});
+
+test('an uncertain raise or compaction becomes a part of the new gap', () => {
+  const again = (kv: Harness) => raised(kv, { revisionBump: 'short', historyUntil: 2 }, 2_000);
+  expect(again(restored()).machine.gaps).toEqual([{ after: 2, end: 2_000 }]);
+  const compacted = restored();
+  compacted.run({ type: 'compact', revision: 3 });
+  expect(again(compacted).machine).toMatchObject({ compactRevision: 2_000, gaps: [] });
+});
+
 test('a key does not count as unchanged since a lost revision', () => {
   const kv = restored();
   const isUnchangedSince = (value: number): unknown => {
@@ -67,8 +90,8 @@ test('a compaction into the gap reaches its end, and forgets it', () => {
 });
 
 test.each<[string, NewLife]>([
-  ['a log that may end with entries that nobody saw', { revisionBump: 'short' }],
-  ['a held feature level', { revisionBump: 'short', keepsHistory: true, holdsLevel: true }],
+  ['a copy without a certain revision', { revisionBump: 'short' }],
+  ['a held feature level', { revisionBump: 'short', historyUntil: 3, holdsLevel: true }],
 ])('the history ends with %s', (_, how) => {
   expect(watched(restored(how), 2)).toBe(1_000);
 });

@@ -215,10 +215,10 @@ export class Mvcc {
     if (left.length < this.#gaps.length) this.#setGaps(left);
   }
 
-  /** Makes a future revision the newest one, and keeps the history. */
-  skipTo(revision: number): void {
-    this.#setGaps([...this.#gaps, { after: this.#revision, end: revision }]);
-    this.#revision = revision;
+  /** Makes the gap's end, a future revision, the newest one. The history stays. */
+  skip(gap: RevisionGap): void {
+    this.#setGaps([...this.#gaps.filter(({ end }) => end <= gap.after), gap]);
+    this.#revision = gap.end;
   }
 
   #setGaps(gaps: readonly RevisionGap[]): void {
@@ -393,11 +393,10 @@ export class Mvcc {
    * @throws KvError COMPACTED.
    */
   changes(request: ChangesRequest): ChangesPage {
-    const span = { compactRevision: this.#compactRevision, revision: this.#revision };
-    if (request.from < span.compactRevision) throw compacted(span.compactRevision);
+    if (request.from < this.#compactRevision) throw compacted(this.#compactRevision);
     const gapEnd = gapEndFrom(this.#gaps, request.from);
     if (gapEnd !== null) throw compacted(gapEnd);
-    return changesFrom(this.#tables, span, request);
+    return changesFrom(this.#tables, this, request);
   }
 
   #answerWith(key: Uint8Array, row: KeyRow, keysOnly: boolean): KeyValue {

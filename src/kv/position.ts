@@ -95,8 +95,8 @@ export type RevisionBump = number | 'auto' | 'short';
 export interface NewLife {
   /** Default: 0. */
   readonly revisionBump?: RevisionBump;
-  /** The state has only committed entries, so a raise by the leader need not end its history. */
-  readonly keepsHistory?: boolean;
+  /** A raise by the leader keeps the history up to this committed revision. Default: none. */
+  readonly historyUntil?: number | undefined;
   /** The member records already describe the new life. By default they are dropped. */
   readonly keepsMembers?: boolean;
   /** The previous release must still open the state. Below level 8, a raise is that of `auto`. */
@@ -142,13 +142,13 @@ export function provisionalLifeRows(get: RowLookup, life: string, how: NewLife =
 }
 
 /** The level of the new life, and its flags for the first leader. */
-function raiseOf(was: number, { revisionBump = 0, keepsHistory, holdsLevel }: NewLife) {
+function raiseOf(was: number, { revisionBump = 0, historyUntil, holdsLevel }: NewLife) {
   const { lives, chosenRevision, revisionGaps } = FIRST_LEVEL_OF;
   if (typeof revisionBump === 'number') return { level: Math.max(was, lives), raise: {} };
   const level = Math.max(was, holdsLevel ? chosenRevision : revisionGaps);
   const flags = rulesAt(level).revisionGaps && {
     ...(revisionBump === 'short' && { isShort: true as const }),
-    ...(keepsHistory && { keepsHistory }),
+    ...(historyUntil !== undefined && { historyUntil }),
   };
   return { level, raise: { awaitsRevision: true as const, ...flags } };
 }

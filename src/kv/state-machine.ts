@@ -450,7 +450,10 @@ export class KvStateMachine {
   }
 
   #raiseRevision(revision: number): void {
-    if (this.life?.keepsHistory) return this.#mvcc.skipTo(revision);
+    const after = this.life?.historyUntil;
+    if (after !== undefined && after >= this.compactRevision) {
+      return this.#mvcc.skip({ after, end: revision });
+    }
     this.#compaction.start(this.compactRevision);
     this.#mvcc.compactTo(revision, { mayRaise: true });
   }

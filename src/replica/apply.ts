@@ -32,12 +32,14 @@ export function entryWork(
  * Applies stored entries to a machine that has just been opened, without a replica. Entries that do
  * not continue its state are skipped.
  * @param firstConf the configuration before the first entry of the cluster
+ * @param onApplied gets the index of each entry, after it has been applied
  * @returns the configuration after the last applied entry
  */
 export function replayEntries(
   machine: StateMachine,
   entries: readonly Entry[],
   firstConf: ConfState,
+  onApplied?: (index: number) => void,
 ): ConfState {
   let conf = machine.durable.confState ?? firstConf;
   let { index } = machine.durable;
@@ -47,6 +49,7 @@ export function replayEntries(
     index++;
     if (entry.kind === 'confChange') conf = confAfter(conf, entry.change);
     machine.apply(batchOf(entry, { confAt: () => conf }, timeOf));
+    onApplied?.(index);
   }
   return conf;
 }

@@ -38,7 +38,12 @@ export type {
   RepairFacts,
   SnapshotCopy,
 } from './repair/facts.ts';
-export { type RevisionChange, type RevisionFlags, raiseOf } from './repair/new-revision.ts';
+export {
+  certainRevision,
+  type RevisionFlags,
+  type RevisionRaise,
+  raiseOf,
+} from './repair/new-revision.ts';
 export {
   mayHaveNewerBackup,
   type Obstacle,

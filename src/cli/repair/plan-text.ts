@@ -2,6 +2,7 @@ import { advise, IF_REVERTED, keepOnly } from '../../advice/index.ts';
 import { unreachable } from '../../lib/index.ts';
 import {
   type Copy,
+  certainRevision,
   copiesIn,
   copiesOf,
   holds,
@@ -217,7 +218,7 @@ function refillText({ name, report, known }: RunningPeer, { facts, choice }: Tel
 
 /** `path`: the snapshot that continues; null for the directory. */
 function newLifeText(path: string | null, telling: Telling): string {
-  const { facts, choice, revision, archive } = telling;
+  const { facts, choice, raise, archive } = telling;
   const { name, self } = facts;
   const file = facts.files.find((each) => each.path === path);
   const source = file?.source === 'backup' ? `the backup ${archive}` : (path ?? 'this directory');
@@ -229,7 +230,8 @@ function newLifeText(path: string | null, telling: Telling): string {
   const plan = [
     ...directoryLines(facts),
     `Make ${name} a cluster of one, with the data of ${source}.`,
-    ...REVISIONS[revision],
+    ...REVISIONS[raise.change],
+    ...historyLines(path, telling),
     ...levelLines(keptCopy(path, facts), telling),
     ...(isCopy ? [] : oldMajorityLines(facts)),
   ];
@@ -241,6 +243,23 @@ function newLifeText(path: string | null, telling: Telling): string {
       isCopy ? ['Nothing: the original goes on.'] : lossesOf(path, telling),
     ),
   ].join('');
+}
+
+function historyLines(path: string | null, { facts: { own }, raise }: Telling): string[] {
+  if (raise.endsHistory !== null) {
+    const reason = {
+      heldLevel: 'the held feature level cannot keep it',
+      doubtfulCopy: 'this copy may differ from the history that clients have seen',
+    }[raise.endsHistory];
+    return [`The whole history will be compacted, because ${reason}. No undo can reach it then.`];
+  }
+  if (path !== null || own.type !== 'copy' || raise.change === 'kept') return [];
+  const until = certainRevision(own.copy);
+  if (until === own.copy.revision) return [];
+  return [
+    `The writes after revision ${until} are kept, but may not have been committed. So their ` +
+      'revisions will count as compacted. The earlier history stays readable.',
+  ];
 }
 
 function keptCopy(path: string | null, facts: RepairFacts): Copy | undefined {

@@ -83,8 +83,7 @@ async function mend(
   const beginsLife = plan.type === 'recover' || plan.type === 'restore';
   // A refusal of --short-revision comes before the question, and the time is that of the answer.
   const raise = () => raiseOf(plan, facts, { ...given, flags: beginsLife ? flags : {} });
-  const revision = raise().change;
-  const telling = { ...given, facts, choice: flags, revision };
+  const telling = { ...given, facts, choice: flags, raise: raise() };
   await host.out(`${copiesText(facts, given.archive)}\n${planText(plan, telling)}`);
   if (plan.type === 'blocked') return EXIT.failed;
   const isUncompared = hasBackup && flags.backup === undefined;

@@ -2,7 +2,7 @@ import type {
   Copy,
   RepairChoice,
   RepairFacts,
-  RevisionChange,
+  RevisionRaise,
   ServerOptions,
   SnapshotCopy,
 } from '../../server/internal.ts';
@@ -13,7 +13,7 @@ import { oneLine } from '../exit.ts';
 export interface Telling {
   readonly facts: RepairFacts;
   readonly choice: RepairChoice & ReplayFlags;
-  readonly revision: RevisionChange;
+  readonly raise: RevisionRaise;
   readonly archive: string | undefined;
   /** This member's settings. Those of the others are usually alike. */
   readonly settings: ServerOptions;

@@ -37,10 +37,7 @@ import { foreignDataError } from './foreign-data.ts';
 export interface OpenedSurvivor {
   /** Access control is on. */
   readonly hasLogins: boolean;
-  /**
-   * Makes it a cluster of one. A crash at any moment leaves the old member or the new one. Its log
-   * may end with entries that no client has seen, so a raised revision compacts the history.
-   */
+  /** Makes it a cluster of one. A crash at any moment leaves the old member or the new one. */
   recover(options?: Raise): Promise<void>;
   close(): Promise<void>;
 }
@@ -48,8 +45,8 @@ export interface OpenedSurvivor {
 export interface Raise {
   /** Default: `short`. */
   readonly revisionBump?: RevisionBump;
-  /** All its entries are known to be committed. */
-  readonly keepsHistory?: boolean;
+  /** The history stays readable up to this committed revision. By default it is compacted. */
+  readonly historyUntil?: number | undefined;
 }
 
 export interface SurvivorOptions {
@@ -202,7 +199,7 @@ function recordsOf({ state, noted }: Parts, conf: ConfState): readonly MemberRec
 async function begin(
   parts: Parts,
   { index, nextTerm: term, conf }: Replayed,
-  { revisionBump = 'short', keepsHistory = false, level }: Raise & { readonly level: number },
+  { revisionBump = 'short', historyUntil, level }: Raise & { readonly level: number },
 ): Promise<void> {
   const { state, wal, disk, dataDir, memberId, clusterId, noted } = parts;
   const members = recordsOf(parts, conf);
@@ -231,7 +228,7 @@ async function begin(
   const rows = provisionalLifeRows((table, key) => store.get(table, key), life, {
     keepsMembers: true,
     revisionBump,
-    keepsHistory,
+    historyUntil,
     holdsLevel: level < LEVEL_MAX,
   });
   for (const { table, key, value } of rows) store.put(table, key, value);

@@ -44,14 +44,14 @@ export interface NewLife {
 export async function recover(
   directory: Directory,
   how: NewLife,
-  keepsHistory = false,
+  historyUntil: number | undefined,
 ): Promise<boolean> {
   const { disk, dataDir } = directory;
   const holdsLevel = how.options.holdFeatureLevel === true;
   const opened = await openSurvivor({ ...directory, holdsLevel });
   try {
     await writeFormerNames(disk, dataDir, how.formerNames);
-    await opened.recover({ revisionBump: how.revisionBump, keepsHistory });
+    await opened.recover({ revisionBump: how.revisionBump, historyUntil });
     return opened.hasLogins;
   } finally {
     await opened.close();
@@ -78,7 +78,7 @@ export async function stage({ disk, log, dataDir }: Directory, how: Restoring): 
     ...(initialClusterToken !== undefined && { initialClusterToken }),
   };
   await disk.makeDirectory(member.dataDir);
-  await restoreMember({ file, member, signal, bumpRevision: 0 });
+  const { position } = await restoreMember({ file, member, signal, bumpRevision: 0 });
   // A recovery records the members, so settings that list all founders stay valid.
-  return await recover({ disk, log, dataDir: member.dataDir }, how, true);
+  return await recover({ disk, log, dataDir: member.dataDir }, how, position.revision);
 }

@@ -18,6 +18,8 @@ export interface Content {
 export interface OwnCopy extends Content {
   /** The entries up to here were committed; later ones may not be. */
   readonly committedIndex: number;
+  /** The revision after that entry. */
+  readonly committedRevision: number;
   readonly termStarts: TermStarts;
   readonly memberId: MemberId;
   readonly voters: readonly MemberId[];

@@ -54,9 +54,11 @@ async function force({ options: settings, config, io: { log } }: ForceParts): Pr
     const refusal = refusalOf(facts);
     if (refusal !== null) throw new ConfigError(`${FLAG}: refused, because ${refusal}`);
     const plan = { type: 'recover' } as const;
-    const { kept } = await repair.carryOut(plan, facts, raiseOf(plan, facts, { settings }).bump);
+    const { bump, endsHistory } = raiseOf(plan, facts, { settings });
+    const { kept } = await repair.carryOut(plan, facts, bump);
     log.warn(`${FLAG}: a cluster of its own now. From now on, ${LEAVE_OUT}`, {
       kept,
+      compactsHistory: endsHistory !== null,
       neverStartAgain: facts.peers.map(({ name, url }) => `${name}=${url}`),
     });
   } finally {

@@ -1,8 +1,8 @@
-import type { RevisionBump } from '../../kv/index.ts';
+import { LEVEL_MAX, type RevisionBump } from '../../kv/index.ts';
 import { ConfigError } from '../../member/index.ts';
 import { shortRevision } from '../membership/raised-revision.ts';
 import type { ServerOptions } from '../settings/options.ts';
-import type { RepairFacts } from './facts.ts';
+import type { Content, OwnCopy, RepairFacts } from './facts.ts';
 import type { RepairPlan } from './plan.ts';
 
 export interface RevisionFlags {
@@ -11,32 +11,51 @@ export interface RevisionFlags {
   readonly longRevision?: boolean;
 }
 
-export type RevisionChange = 'long' | 'short' | 'kept';
+export interface RevisionRaise {
+  readonly change: 'long' | 'short' | 'kept';
+  readonly bump: RevisionBump;
+  /** Why the raise compacts the whole history; null if it does not. */
+  readonly endsHistory: 'heldLevel' | 'doubtfulCopy' | null;
+}
 
 /** How a repair raises the revision of a new life at this moment. @throws ConfigError */
 export function raiseOf(
   plan: RepairPlan,
   facts: RepairFacts,
   { settings, flags = {} }: { readonly settings: ServerOptions; readonly flags?: RevisionFlags },
-): { readonly change: RevisionChange; readonly bump: RevisionBump } {
-  if (flags.keepRevision) return { change: 'kept', bump: 0 };
-  const kept = revisionOf(facts, plan);
+): RevisionRaise {
+  if (flags.keepRevision) return { change: 'kept', bump: 0, endsHistory: null };
+  const content = contentOf(facts, plan);
+  const kept = content?.revision ?? 0;
+  const isHeld = settings.holdFeatureLevel === true && content?.cluster.level !== LEVEL_MAX;
+  const { own } = facts;
+  const isDoubtful =
+    plan.type === 'recover' && own.type === 'copy' && certainRevision(own.copy) === undefined;
+  const endsHistory = isHeld ? 'heldLevel' : isDoubtful ? 'doubtfulCopy' : null;
   const short = shortRevision(0, Date.now());
   const floor = flags.shortRevision ? kept : highestRevision(facts);
   if (short !== null && !flags.longRevision && short > floor) {
     // The leader of a held feature level may know only long revisions.
-    return { change: 'short', bump: settings.holdFeatureLevel === true ? short - kept : 'short' };
+    return { change: 'short', bump: isHeld ? short - kept : 'short', endsHistory };
   }
-  if (!flags.shortRevision) return { change: 'long', bump: 'auto' };
+  if (!flags.shortRevision) return { change: 'long', bump: 'auto', endsHistory };
   const said = `revision ${kept} is too high for that, or the clock is wrong`;
   throw new ConfigError(`--short-revision: ${said}: set the clock, or leave the flag out`);
 }
 
-/** The revision of the data that continue; 0 for a file of etcd. */
-function revisionOf({ own, files }: RepairFacts, plan: RepairPlan): number {
-  if (plan.type !== 'restore') return own.type === 'copy' ? own.copy.revision : 0;
+/** The last revision of this copy that is certainly the one that the cluster's clients saw. */
+export function certainRevision(copy: OwnCopy): number | undefined {
+  const { committedRevision, cluster, finding, mismatch, isOutvoted } = copy;
+  if (finding !== null || mismatch !== null || isOutvoted) return undefined;
+  // An earlier repair has stored the whole log as if it were committed.
+  return cluster.life?.awaitsRevision ? cluster.life.historyUntil : committedRevision;
+}
+
+/** The data that continue; null for a file of etcd. */
+function contentOf({ own, files }: RepairFacts, plan: RepairPlan): Content | null {
+  if (plan.type !== 'restore') return own.type === 'copy' ? own.copy : null;
   const { content } = files.find(({ path }) => path === plan.path) ?? {};
-  return typeof content === 'object' ? content.revision : 0;
+  return typeof content === 'object' ? content : null;
 }
 
 function highestRevision({ own, self, peers, files }: RepairFacts): number {

@@ -72,7 +72,10 @@ export async function readOwnCopy(
     const isLogUsable = mismatch?.part !== 'state';
     const loggedIndex = isLogUsable ? (salvage.hardState?.commitIndex ?? 0) : 0;
     const committedIndex = Math.max(state.durable.index, loggedIndex);
-    const conf = replayEntries(state, entries, config.confState);
+    let committedRevision = state.machine.revision;
+    const conf = replayEntries(state, entries, config.confState, (applied) => {
+      if (applied <= committedIndex) committedRevision = state.machine.revision;
+    });
     const { machine, appliedIndex: index, appliedTerm: term } = state;
     if (index === 0) return { type: 'empty', isListInDoubt };
     const rows = new StateView(state.store, machine);
@@ -80,9 +83,11 @@ export async function readOwnCopy(
     const hasLog = (await namesIn(disk, `${dataDir}/wal`)).length > 0;
     const { savedTermStarts: saved } = salvage.outline;
     const logged = isLogUsable ? salvage.entries.reduce<TermStarts>(startsWithEntry, []) : [];
+    const isSole = isSoleVoter(conf, config.memberId);
     const copy: OwnCopy = {
       end: { index, term },
-      committedIndex: isSoleVoter(conf, config.memberId) ? index : committedIndex,
+      committedIndex: isSole ? index : committedIndex,
+      committedRevision: isSole ? machine.revision : committedRevision,
       termStarts: joinStarts(saved, startsUpTo(logged, { index, term })),
       names: machine.members?.members.map(({ name }) => name) ?? [],
       members: machine.members?.members ?? [],

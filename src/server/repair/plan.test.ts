@@ -37,6 +37,7 @@ function own(changes: Partial<OwnCopy> = {}): RepairFacts['own'] {
     ...rest,
     end: at(10),
     committedIndex: 9,
+    committedRevision: 9,
     termStarts: [at(1)],
     names: [],
     members: [],

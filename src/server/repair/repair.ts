@@ -42,15 +42,9 @@ import { checkReplaceable, replaceData } from '../snapshots/restore-folder.ts';
 import { empty, recover, stage } from './actions.ts';
 import { type Asking, askPeer, askPeers } from './ask-peers.ts';
 import { copiesOf, livesToRead } from './copies.ts';
-import type {
-  ArchivedState,
-  OwnCopy,
-  OwnDirectory,
-  Peer,
-  RepairFacts,
-  SnapshotCopy,
-} from './facts.ts';
+import type { ArchivedState, OwnDirectory, Peer, RepairFacts, SnapshotCopy } from './facts.ts';
 import { keepData } from './keep-data.ts';
+import { certainRevision } from './new-revision.ts';
 import { makeReadable, readOwnCopy, type Stopped, unmark } from './own-copy.ts';
 import { isWaiting, type RepairChoice, type RepairPlan, running, serving } from './plan.ts';
 import { readSnapshotCopy, retire, snapshotOf } from './snapshot-copies.ts';
@@ -284,8 +278,8 @@ export class Repair {
     const life = { options, revisionBump, formerNames: [...names].filter((each) => each !== name) };
     if (action.type === 'recover') {
       assert(own.type === 'copy', 'a recovery without data');
-      const keepsHistory = isCertain(own.copy);
-      return () => makeReadable(stopped, own.copy).then(() => recover(stopped, life, keepsHistory));
+      const until = certainRevision(own.copy);
+      return () => makeReadable(stopped, own.copy).then(() => recover(stopped, life, until));
     }
     const hasLogins = await stage(stopped, { ...life, file: action.path, name, signal });
     return () => replaceData(dataDir, `${dataDir}/${STAGING_FOLDER}`).then(() => hasLogins);
@@ -337,9 +331,4 @@ export class Repair {
     }
     return { files, unreadLives: lives.filter((life) => !wanted.includes(life)) };
   }
-}
-
-/** True if each revision of this copy is the one that the cluster's clients have seen. */
-function isCertain({ committedIndex, end, finding, mismatch, isOutvoted }: OwnCopy): boolean {
-  return committedIndex >= end.index && finding === null && mismatch === null && !isOutvoted;
 }

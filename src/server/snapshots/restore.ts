@@ -260,7 +260,7 @@ async function beginLife(
     configurationRow(conf.finish()),
     ...provisionalLifeRows(get, life, {
       revisionBump: bumpRevision,
-      keepsHistory: true,
+      historyUntil: positionOf(get).revision,
       holdsLevel: config.holdsLevel,
     }),
   ];
