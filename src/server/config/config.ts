@@ -1,4 +1,4 @@
-import { type BlockList, isIPv6 } from 'node:net';
+import { isIPv6 } from 'node:net';
 import { dirname, join } from 'node:path';
 import { type Disk, DiskError, realPath, systemDisk } from '../../io/index.ts';
 import {
@@ -27,7 +27,7 @@ import { listedPlaces, namedPeerUrls } from '../membership/listed-addresses.ts';
 import { readMembership } from '../membership/members-file.ts';
 import { ownPeerUrls, type StoredMembership, settleMembership } from '../membership/membership.ts';
 import { type FilledOptions, SERVER_DEFAULTS, withDefaults } from '../settings/derived.ts';
-import { privateNetworksAnd } from '../settings/networks.ts';
+import { type Networks, privateNetworksAnd } from '../settings/networks.ts';
 import type { ServerOptions } from '../settings/options.ts';
 import type { AutoCompactionPolicy } from '../upkeep/ages.ts';
 import { withExclusivePorts } from './exclusive-ports.ts';
@@ -62,7 +62,7 @@ export interface ServerConfig {
   /** `*`: all. */
   readonly hostWhitelist: readonly string[];
   /** Their callers need no login or certificate. The private networks are among them. */
-  readonly trustedNetworks: BlockList;
+  readonly trustedNetworks: Networks;
   readonly queueNamespaces: readonly string[];
   readonly publicQueueNames: boolean;
   /** As given; null: advertise the door's real address. See `dialableUrls`. */

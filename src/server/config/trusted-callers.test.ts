@@ -34,6 +34,9 @@ test('--trusted-networks adds networks and single addresses', () => {
   expect(addresses.map((each) => callers.has(each))).toEqual([true, true, true, false]);
   const all = trusted({ trustedNetworks: ['0.0.0.0/0', '::/0'] });
   expect([all.has('198.51.100.7'), all.has('2001:db8::2')]).toEqual([true, true]);
+  const ipv6 = trusted({ trustedNetworks: ['::/0', '::ffff:203.0.113.0/120'] });
+  const mixed = ['2001:db8::2', '203.0.113.9', '198.51.100.7', '::ffff:198.51.100.7'];
+  expect(mixed.map((each) => ipv6.has(each))).toEqual([true, true, false, false]);
   for (const wrong of ['db.example', '10.0.0.0/33', '10.0.0.0/', '*']) {
     expect(() => trusted({ trustedNetworks: [wrong] })).toThrow('is no network');
   }

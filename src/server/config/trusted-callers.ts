@@ -1,4 +1,4 @@
-import { type BlockList, isIP } from 'node:net';
+import { isIP } from 'node:net';
 import { type Address, type Clock, hostLookup } from '../../io/index.ts';
 import {
   type ConfiguredMember,
@@ -9,7 +9,7 @@ import {
   parseUrl,
   type UrlAddress,
 } from '../../member/index.ts';
-import { isIn, privateNetworksAnd } from '../settings/networks.ts';
+import { isIn, type Networks, privateNetworksAnd } from '../settings/networks.ts';
 import type { ServerOptions } from '../settings/options.ts';
 import type { ServerConfig } from './config.ts';
 import { ownPeerHosts } from './own-hosts.ts';
@@ -121,7 +121,7 @@ export function publicHostRefusal(host: string): string {
   );
 }
 
-function listOf(hosts: readonly string[]): BlockList {
+function listOf(hosts: readonly string[]): Networks {
   return privateNetworksAnd(hosts.filter((host) => isIP(host) !== 0 && !host.includes('%')));
 }
 

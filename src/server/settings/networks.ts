@@ -1,4 +1,5 @@
 import { BlockList, isIP } from 'node:net';
+import { plainAddress } from '../../lib/index.ts';
 import { ConfigError } from '../../member/index.ts';
 
 /** The internet routes none of these: loopback, link-local, RFC 1918, 6598 and 4193. */
@@ -14,12 +15,15 @@ const PRIVATE_NETWORKS = [
   'fc00::/7',
 ];
 
+/** One list for each family, because Node counts every IPv4 address as a part of `::/0`. */
+export type Networks = Readonly<Record<'ipv4' | 'ipv6', BlockList>>;
+
 /**
  * The private networks and the given ones. A single address stands for itself.
  * @throws ConfigError for an item that is neither.
  */
-export function privateNetworksAnd(networks: readonly string[]): BlockList {
-  const list = new BlockList();
+export function privateNetworksAnd(networks: readonly string[]): Networks {
+  const lists = { ipv4: new BlockList(), ipv6: new BlockList() };
   for (const network of [...PRIVATE_NETWORKS, ...networks]) {
     const [, address = '', bits] = /^([^/%]+)(?:\/(\d+))?$/.exec(network) ?? [];
     const bitsMax = isIP(address) === 6 ? 128 : 32;
@@ -29,15 +33,20 @@ export function privateNetworksAnd(networks: readonly string[]): BlockList {
           '2001:db8::/32, or write 0.0.0.0/0,::/0 for all',
       );
     }
-    list.addSubnet(address, Number(bits ?? bitsMax), familyOf(address));
+    listFor(lists, address).addSubnet(address, Number(bits ?? bitsMax), familyOf(address));
   }
-  return list;
+  return lists;
 }
 
 /** False for a text that is no IP address. */
-export function isIn(list: BlockList, address: string): boolean {
+export function isIn(networks: Networks, address: string): boolean {
   const withoutZone = address.replace(/%.*/, '');
-  return isIP(withoutZone) !== 0 && list.check(withoutZone, familyOf(withoutZone));
+  if (isIP(withoutZone) === 0) return false;
+  return listFor(networks, withoutZone).check(withoutZone, familyOf(withoutZone));
+}
+
+function listFor(networks: Networks, address: string): BlockList {
+  return networks[familyOf(plainAddress(address))];
 }
 
 function familyOf(address: string): 'ipv4' | 'ipv6' {
