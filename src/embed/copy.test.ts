@@ -27,6 +27,18 @@ test('a copy has the classes of its original, and shares no object with it', asy
   expect(state).toEqual(make());
 });
 
+test('a URL, an error and a class with a tag keep their content', () => {
+  class Money extends Account {
+    readonly [Symbol.toStringTag] = 'Money';
+  }
+  const error = Object.assign(new RangeError('too much'), { limits: [5] });
+  const state = { url: new URL('http://a/b'), money: new Money(), error };
+  const copy = copyOf(state) as typeof state;
+  expect([copy.url.href, copy.money.balance]).toEqual(['http://a/b', 7]);
+  expect(copy.error).toMatchObject({ name: 'RangeError', message: 'too much', limits: [5] });
+  expect([copy.url === state.url, copy.error.limits === error.limits]).toEqual([false, false]);
+});
+
 test('a cycle is copied, and a live iterator is refused', () => {
   const list: unknown[] = [];
   list.push(list);

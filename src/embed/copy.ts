@@ -1,3 +1,5 @@
+import { types } from 'node:util';
+
 /**
  * A deep copy of a query's result, so that its caller cannot change the state. `structuredClone`
  * alone would drop the class of each object, also that of a Buffer.
@@ -8,6 +10,8 @@ export function copyOf(value: unknown, copies = new Map<object, unknown>()): unk
   if (copies.has(value)) return copies.get(value);
   if (value instanceof Promise) return value.then((result) => copyOf(result));
   if (Buffer.isBuffer(value)) return Buffer.from(value);
+  if (value instanceof URL) return new URL(value);
+  if (isBuiltIn(value)) return structuredClone(value);
   const inner = (part: unknown): unknown => copyOf(part, copies);
   const known = <T>(copy: T): T => {
     copies.set(value, copy);
@@ -28,9 +32,19 @@ export function copyOf(value: unknown, copies = new Map<object, unknown>()): unk
     for (const each of value) copy.add(inner(each));
     return copy;
   }
-  if (Object.prototype.toString.call(value) !== '[object Object]') return structuredClone(value);
   // The spread makes each field its own, even one that is named `__proto__`.
-  const copy: Record<string, unknown> = known({ ...value });
+  const fields: Record<string, unknown> = { ...value };
+  const copy = known(
+    types.isNativeError(value) ? Object.assign(structuredClone(value), fields) : fields,
+  );
   for (const name of Object.keys(copy)) copy[name] = inner(copy[name]);
   return Object.setPrototypeOf(copy, Object.getPrototypeOf(value));
+}
+
+/** True if the object's content is not in its fields. `structuredClone` copies or refuses it. */
+function isBuiltIn(value: object): boolean {
+  const isBytes = types.isArrayBufferView(value) || types.isAnyArrayBuffer(value);
+  const isIterator = Symbol.iterator in value && typeof Reflect.get(value, 'next') === 'function';
+  const isScalar = types.isDate(value) || types.isRegExp(value) || types.isBoxedPrimitive(value);
+  return isBytes || isIterator || isScalar;
 }
