@@ -52,6 +52,7 @@ import {
 import { refusingOlder, rescueOf } from './member/rescue.ts';
 import { reportWaiting } from './member/waiting.ts';
 import { readyOf } from './member/when-ready.ts';
+import { readFormerNames } from './membership/former-names.ts';
 import { JoinProgress } from './membership/join-progress.ts';
 import { MembersNote } from './membership/members-file.ts';
 import { findsItself } from './membership/membership.ts';
@@ -70,7 +71,6 @@ import {
 import { discardLife, settleDiscard } from './recovery/discard.ts';
 import { askCallerPorts, startEmpty } from './recovery/empty-start.ts';
 import { reportNestedData } from './recovery/foreign-data.ts';
-import { readFormerNames } from './recovery/former-members.ts';
 import { type OpenMemberOptions, openMember } from './recovery/rejoin.ts';
 import { checkStart } from './recovery/start-check.ts';
 import { keepingLock } from './recovery/start-lock.ts';

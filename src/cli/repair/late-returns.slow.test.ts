@@ -57,7 +57,18 @@ test('an old majority serves nobody beside its successor, until the operator cho
   expect(await members.read()).toBe('old');
 });
 
-test('so does an old member beside a restored successor with another cluster id', async () => {
+async function restore(name: string, file: string): Promise<void> {
+  await members.loseDisk(name);
+  const own = ['--name', name, '--initial-advertise-peer-urls', members.peerUrl(name)];
+  const words = ['snapshot', 'restore', file, ...own, '--data-dir', members.directory(name)];
+  expect(await run(words, new TestHost())).toBe(0);
+  await members.start(name, { initialCluster: members.listed(name) });
+}
+
+test.each([
+  ['repair', (file: string) => repair('a', '--restore', file).then(() => members.start('a'))],
+  ['snapshot restore', (file: string) => restore('a', file)],
+])('so does an old member beside a successor with another cluster id: %s', async (_, begin) => {
   members = await Members.open({ names: ['a', 'b', 'c'] });
   await members.startAll();
   await members.append('old');
@@ -66,8 +77,7 @@ test('so does an old member beside a restored successor with another cluster id'
   const saving = ['snapshot', 'save', file, '--endpoints', members.clientUrl('a')];
   expect(await run(saving, new TestHost())).toBe(0);
   await members.stop('a', 'b', 'c');
-  await repair('a', '--restore', file);
-  await members.start('a');
+  await begin(file);
   await members.append(', new');
   await members.start('b');
   await members.says('b', /'a' has begun a new life.*stop b,/);

@@ -19,7 +19,7 @@ export const ROOT_RESET_FILE = 'RESET-ROOT';
 export const RESTORE_MARK = 'RESTORING';
 /** The folder in which `quorate repair` builds restored data. A start ignores it. */
 export const STAGING_FOLDER = 'STAGING';
-/** Names the members from before a repair (recovery/former-members.ts). */
+/** Names the members from before a repair or a restore (membership/former-names.ts). */
 export const FORMER_FILE = 'FORMER';
 /** Begins the names of the folders in which `quorate repair` keeps the earlier data. */
 export const KEPT_PREFIX = 'before-repair-';
@@ -41,7 +41,7 @@ const ENTRIES: ReadonlyMap<string, DirectoryEntry> = new Map([
   ['DUAL_STACK', { isData: false, isRestored: true, onRestore: 'remove' }],
   [TIMES_FILE, { isData: false, isRestored: false, onRestore: 'remove' }],
   [TIMELINE_FILE, { isData: false, isRestored: false, onRestore: 'remove' }],
-  [FORMER_FILE, { isData: false, isRestored: false, onRestore: 'remove' }],
+  [FORMER_FILE, { isData: false, isRestored: true, onRestore: 'remove' }],
   [STAGING_FOLDER, { isData: false, isRestored: false, onRestore: 'remove' }],
   ['LOCK', { isData: false, isRestored: true, onRestore: 'keep' }],
   [RESTORE_MARK, { isData: false, isRestored: true, onRestore: 'refuse' }],

@@ -11,10 +11,10 @@ import {
   TIMELINE_FILE,
   TIMES_FILE,
 } from '../base/directory-entries.ts';
+import { writeFormerNames } from '../membership/former-names.ts';
 import { advertisedUrls } from '../membership/join.ts';
 import { UNDECIDED } from '../membership/membership.ts';
 import { discardLife } from '../recovery/discard.ts';
-import { writeFormerNames } from '../recovery/former-members.ts';
 import { openSurvivor } from '../recovery/recover.ts';
 import type { ServerOptions } from '../settings/options.ts';
 import { restoreMember } from '../snapshots/restore.ts';

@@ -7,7 +7,7 @@ import { directoryWith } from '../../io/testing/files.ts';
 import { listSaved } from '../../member/rescue/rescue-place.ts';
 import { requestRootReset } from '../access/root-reset.ts';
 import { TIMES_FILE } from '../base/directory-entries.ts';
-import { writeFormerNames } from '../recovery/former-members.ts';
+import { writeFormerNames } from '../membership/former-names.ts';
 import { replaceData } from '../snapshots/restore-folder.ts';
 import { empty } from './actions.ts';
 import { keepData } from './keep-data.ts';

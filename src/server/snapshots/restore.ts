@@ -5,6 +5,7 @@ import {
   configurationRow,
   type KvPosition,
   LEVEL_MAX,
+  membersIn,
   PACKED_TABLES,
   positionOf,
   provisionalLifeRows,
@@ -24,6 +25,7 @@ import {
 import { openWal } from '../../wal/index.ts';
 import { resolveConfig, type ServerConfig } from '../config/config.ts';
 import { returnToOwner } from '../config/data-owner.ts';
+import { writeFormerNames } from '../membership/former-names.ts';
 import { keepMembership } from '../membership/members-file.ts';
 import { pathErrors } from '../settings/derived.ts';
 import type { ServerOptions } from '../settings/options.ts';
@@ -207,6 +209,9 @@ async function makeState(
   try {
     const fresh = await home.create();
     const { keys, position } = await fill(fresh.engine);
+    const { members = [] } = membersIn((table, key) => fresh.engine.get(table, key)) ?? {};
+    const others = members.map(({ name }) => name).filter((name) => name !== config.name);
+    await writeFormerNames(systemDisk, part, others);
     const { revision, life } = await beginLife(fresh.engine, { config, bumpRevision });
     await fresh.adopt();
     return { keys, life, position: { ...position, revision } };

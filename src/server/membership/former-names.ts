@@ -1,0 +1,28 @@
+import { type Disk, readWholeFile, replaceFile } from '../../io/index.ts';
+import { utf8Bytes, utf8String } from '../../lib/index.ts';
+import { FORMER_FILE } from '../base/directory-entries.ts';
+import { namesIn } from './members-file.ts';
+
+/*
+ * A repaired or restored member keeps the names of the earlier members in FORMER, one on each line.
+ * By these names, it knows an old member that calls with another cluster id.
+ */
+
+/** @throws DiskError */
+export async function writeFormerNames(
+  disk: Disk,
+  directory: string,
+  names: readonly string[],
+): Promise<void> {
+  if (names.length === 0) return;
+  const place = { directory, name: FORMER_FILE, temporary: `${FORMER_FILE}.new` };
+  await replaceFile(disk, place, utf8Bytes(names.map((name) => `${name}\n`).join('')));
+  await disk.syncDirectory(directory);
+}
+
+/** @throws DiskError */
+export async function readFormerNames(disk: Disk, directory: string | null): Promise<string[]> {
+  if (directory === null || !(await namesIn(disk, directory)).includes(FORMER_FILE)) return [];
+  const text = utf8String(await readWholeFile(disk, `${directory}/${FORMER_FILE}`)) ?? '';
+  return text.split('\n').slice(0, -1);
+}
