@@ -102,6 +102,13 @@ test('beside a compacted log, the list of a sole voter names the life of its sta
   expect(mismatchWith({ life: other, voters: THREE.voters })?.part).not.toBe('state');
 });
 
+test('so it does for a state beyond the log, in a term that both lives have had', () => {
+  const mismatchWith = (life: Uint8Array) =>
+    judge([9, 5], { ...SOLE, list: { ...SOLE.list, life } }).mismatch;
+  expect(mismatchWith(Uint8Array.of(1, 2, 3))?.reason).toContain('another life');
+  expect(mismatchWith(LIFE)).toBeNull();
+});
+
 test('one history fits itself at every crash, and another history never continues it', () => {
   const steps = fc.array(fc.constantFrom(0, 0, 0, 2), { minLength: 2, maxLength: 20 });
   const cuts = fc.tuple(fc.nat(), fc.nat(), fc.nat());

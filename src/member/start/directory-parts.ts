@@ -61,7 +61,9 @@ export interface Mismatch {
 export function judgeParts(parts: DirectoryParts): Verdict {
   const { state, log, list } = parts;
   const isContinued = continues(parts);
-  const reason = contradiction(parts) ?? (isContinued ? otherLife(parts) : unannounced(parts));
+  const reason =
+    contradiction(parts) ??
+    (isContinued ? otherLife(parts) : (unannounced(parts) ?? unlistedLife(parts)));
   const entries =
     isContinued && reason === null ? log.entries.slice(state.index - log.before.index) : [];
   const confs = configurations(state.confState ?? log.firstConf, entries);
@@ -97,17 +99,19 @@ function contradiction({ state: { index, term }, log }: DirectoryParts): string 
   );
 }
 
-/**
- * All foundings begin with the same terms. But a log from entry 1 has given the state its life.
- * Later, only peers can tell the lives apart, so a sole voter relies on its list.
- */
-function otherLife({ state: { index, life }, log, list }: DirectoryParts): string | null {
-  if (life === null) return null;
+/** Where the log cannot tell the lives apart, peers do. A sole voter relies on its list instead. */
+function unlistedLife({ state: { life }, list }: DirectoryParts): string | null {
+  if (life === null || list.life === undefined || list.voters.length !== 1) return null;
+  const isOther = !Buffer.from(life).equals(list.life);
+  return isOther ? 'the state is of another life than the list of members' : null;
+}
+
+/** All foundings begin with the same terms. But a log from entry 1 has given the state its life. */
+function otherLife(parts: DirectoryParts): string | null {
+  const { index, life } = parts.state;
+  const { log } = parts;
+  if (life === null || log.before.index > 0) return unlistedLife(parts);
   const id = Buffer.from(life);
-  if (log.before.index > 0) {
-    const isOther = list.voters.length === 1 && list.life !== undefined && !id.equals(list.life);
-    return isOther ? 'the state is of another life than the list of members' : null;
-  }
   const givesLife = (entry: Entry): boolean => {
     if (entry.kind !== 'command' || entry.index > index) return false;
     const { buffer, byteOffset, length } = entry.data;
