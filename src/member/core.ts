@@ -122,6 +122,7 @@ export class MemberCore {
       first: () => this.roster.members,
       trial: addressTrial(config, () => this.#transport),
       progressOf: (id) => replica.progressOf(id),
+      mayBeRefused: (id) => this.#transport?.lineageOf(id)?.mayBeRefused === true,
       commitIndex: () => replica.status().commitIndex,
       propose: (command, done) => replica.propose(command, done),
       change: (change, done) => replica.changeMembers(change, done),

@@ -168,12 +168,15 @@ test('fields that a later version appends are skipped', () => {
     ...HELLO,
     info: { ...HELLO.info, listenPort: 2380, peerUrls: ['http://a:2380'] },
   };
-  expect(decode(Uint8Array.of(...encode(hello), 2, 0, 3))).toEqual(hello);
+  expect(decode(Uint8Array.of(...encode(hello), 2, 0, 2, 3))).toEqual(hello);
   const marked = { ...hello, info: { ...hello.info, prefersOthers: true as const } };
   expect([...encode(marked)]).toEqual([...encode(hello), 1]);
   const cutOff = { ...hello, lineage: { ...hello.lineage, unreached: [5n] } };
   expect([...encode(cutOff)]).toEqual([...encode(hello), 0, 1, 5, 0, 0, 0, 0, 0, 0, 0]);
   expect(decode(Uint8Array.of(...encode(cutOff), 2, 3))).toEqual(cutOff);
+  const unsettled = { ...hello, lineage: { ...hello.lineage, mayBeRefused: true } };
+  expect([...encode(unsettled)]).toEqual([...encode(hello), 0, 0, 1]);
+  expect(decode(Uint8Array.of(...encode(unsettled), 2, 3))).toEqual(unsettled);
 });
 
 test('a handshake frame cut short anywhere is refused', () => {

@@ -165,9 +165,10 @@ test('so is a hold on the feature level', () => {
   expect(sameLineage(holding, FIRST_LINEAGE)).toBe(false);
 });
 
-test('peers learn which voters a member does not reach', async () => {
+test('peers learn which voters a member does not reach, and whether it may stop', async () => {
   const { world, one, two } = await pair(lineage('a'), lineage('a'));
-  for (const told of [{ ...lineage('a'), unreached: [3n, 4n] }, lineage('a')]) {
+  for (const trailer of [{ unreached: [3n, 4n] }, {}, { mayBeRefused: true }, {}]) {
+    const told = { ...lineage('a'), ...trailer };
     one.transport.setLineage(told);
     world.clock.advance(5);
     expect(two.transport.lineageOf(1n)).toEqual(told);

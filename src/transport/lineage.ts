@@ -21,6 +21,8 @@ const IS_SHORT_OF_ROOM = 64;
 const HOLDS_LEVEL = 128;
 /** Without a life, the second flag has this meaning. The first level always implies it. */
 const IS_FOUNDING = IS_PROVISIONAL;
+/** A bit of the last byte of the trailer. */
+const MAY_BE_REFUSED = 1;
 
 /** A member's description of the cluster that its data belongs to. */
 export interface Lineage {
@@ -47,6 +49,8 @@ export interface Lineage {
   readonly holdsLevel?: boolean;
   /** The voters to which it has no connection, ascending. Absent if there are none. */
   readonly unreached?: readonly bigint[];
+  /** It does not know yet whether its settings suit the cluster, and stops if they do not. */
+  readonly mayBeRefused?: boolean;
 }
 
 export interface LineageLife {
@@ -114,6 +118,7 @@ export function sameLineage(a: Lineage, b: Lineage): boolean {
     (a.lacksRoom === true) === (b.lacksRoom === true) &&
     (a.isShortOfRoom === true) === (b.isShortOfRoom === true) &&
     (a.holdsLevel === true) === (b.holdsLevel === true) &&
+    (a.mayBeRefused === true) === (b.mayBeRefused === true) &&
     a.life?.id === b.life?.id &&
     a.life?.isProvisional === b.life?.isProvisional &&
     String(a.voters) === String(b.voters) &&
@@ -166,18 +171,25 @@ export function decodeLineage(reader: ByteReader): Lineage {
   return { levelMax, level, life, isEmpty, voters, ...marks };
 }
 
-/** This field stands at the end of a frame, where the previous release skips it. */
-export function encodeUnreached(writer: ByteWriter, { unreached }: Lineage): void {
-  if (unreached === undefined) return;
+export function hasTrailer({ unreached, mayBeRefused }: Lineage): boolean {
+  return unreached !== undefined || mayBeRefused === true;
+}
+
+/** These fields stand at the end of a frame, where the previous release skips them. */
+export function encodeTrailer(writer: ByteWriter, lineage: Lineage): void {
+  if (!hasTrailer(lineage)) return;
+  const { unreached = [], mayBeRefused } = lineage;
   writer.varint(unreached.length);
   for (const id of unreached) writer.u64(id);
+  if (mayBeRefused === true) writer.u8(MAY_BE_REFUSED);
 }
 
 /** @throws DecodeError */
-export function withUnreached(reader: ByteReader, lineage: Lineage): Lineage {
+export function withTrailer(reader: ByteReader, lineage: Lineage): Lineage {
   const count = reader.remaining === 0 ? 0 : reader.count(8);
-  if (count === 0) return lineage;
-  return { ...lineage, unreached: Array.from({ length: count }, () => reader.u64()) };
+  const unreached = Array.from({ length: count }, () => reader.u64());
+  const mayBeRefused = reader.remaining > 0 && (reader.u8() & MAY_BE_REFUSED) !== 0;
+  return { ...lineage, ...(count > 0 && { unreached }), ...(mayBeRefused && { mayBeRefused }) };
 }
 
 function readLife(reader: ByteReader, flags: number): LineageLife {

@@ -45,6 +45,7 @@ function partsOf(clock: ManualClock, connected: ReadonlySet<MemberId>): MemberCh
     known: () => ({ firstVoters: [LEADER, 2n, 3n], members, removed: [] }),
     first: () => members,
     infoOf: () => null,
+    mayBeRefused: () => false,
     isConnected: (id) => connected.has(id),
     trial: { ...UNTRIED, isDialled: (id) => connected.has(id), probe: unexpected },
     progressOf: () => null,
@@ -103,6 +104,31 @@ test.each([
     clock.advance(200);
   }
   expect(promotedAt).toEqual([commits.length - 1]);
+});
+
+test('a new member gets no vote while its start may still be refused', () => {
+  const clock = new ManualClock();
+  const parts = partsOf(clock, new Set([2n, 3n]));
+  const members = parts
+    .first()
+    .map((one): MemberRecord => (one.memberId === 3n ? { ...one, role: 'joining' } : one));
+  let [mayBeRefused, promotions] = [true, 0];
+  const changes = new MemberChanges({
+    ...parts,
+    known: () => ({ firstVoters: [LEADER, 2n], members, removed: [] }),
+    commitIndex: () => 9,
+    progressOf: () => ({ isActive: true, matchIndex: 9 }) as MemberProgress,
+    mayBeRefused: () => mayBeRefused,
+    change: () => {
+      promotions++;
+      return null;
+    },
+  });
+  pass(1_000, clock, changes);
+  expect(promotions).toBe(0);
+  mayBeRefused = false;
+  pass(50, clock, changes);
+  expect(promotions).toBe(1);
 });
 
 /** Sends `requests` at once. Returns the reason of each refusal so far, or else null. */

@@ -80,6 +80,8 @@ export interface MemberChangesParts extends ChangeRules, MissingFoundersParts {
   readonly known: () => Members | null;
   readonly trial: AddressTrial;
   readonly progressOf: (id: MemberId) => MemberProgress | null;
+  /** The member may still stop because of its settings. With a vote, it could cost the quorum. */
+  readonly mayBeRefused: (id: MemberId) => boolean;
   readonly commitIndex: () => number;
   readonly propose: (command: Uint8Array, done: ProposeDone) => void;
   readonly change: (change: ConfChange, done: ProposeDone) => ProposeRefusal | null;
@@ -261,7 +263,8 @@ export class MemberChanges {
 
   #promoteReady({ members }: Members): void {
     const ready = members.find(
-      ({ role, memberId }) => role === 'joining' && this.#catchUp.isDone(memberId),
+      ({ role, memberId }) =>
+        role === 'joining' && this.#catchUp.isDone(memberId) && !this.#parts.mayBeRefused(memberId),
     );
     if (ready === undefined) return;
     const { memberId } = ready;

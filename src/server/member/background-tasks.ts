@@ -204,9 +204,8 @@ function openFounding(parts: TaskParts, disk: DiskSpace): Founding {
     saveCommitIndex: (done) => replica.saveCommitIndex(done),
     revision: () => state.machine.revision,
     isDiskShort: () => disk.isAtReserve,
-    get holdsLevel() {
-      return options.config.holdsLevel || options.mayBeRefused?.();
-    },
+    holdsLevel: options.config.holdsLevel,
+    mayBeRefused: options.mayBeRefused,
     givenUp: () => core.changes.givenUp,
     handOver: (mayLead) => void core.handOver(mayLead),
     // The last entry of a new leader is its own empty one.

@@ -72,7 +72,7 @@ export interface MemberOptions extends Pick<MemberStateOptions, 'pauses' | 'kvLi
   readonly askCaller?: (caller: Caller) => Promise<KnownMembers | null>;
   /** Sees the log before the member uses it. An exception ends the start. */
   readonly checkLog?: (recovery: WalRecovery, stateIndex: number, stateTerm?: number) => void;
-  /** While true, the member holds the feature level, so that a refused start can be rolled back. */
+  /** While true, the member holds the feature level, and gets no vote if it is joining. */
   readonly mayBeRefused?: () => boolean;
   /** Default WAL_LIMITS. */
   readonly walLimits?: Partial<WalLimits>;

@@ -74,8 +74,10 @@ export interface FoundingParts {
   readonly voters: () => readonly MemberId[];
   /** The member had no data when it started, and may join every life. */
   readonly isEmpty: boolean;
-  /** No leader may raise the level of a cluster that has its life. It may end. Default false. */
+  /** No leader may raise the level of a cluster that has its life. Default false. */
   readonly holdsLevel?: boolean | undefined;
+  /** See `Lineage.mayBeRefused`. Such a member also holds the level, so that it can roll back. */
+  readonly mayBeRefused?: (() => boolean) | undefined;
   readonly leads: () => boolean;
   /** The state holds every entry of earlier leaders. */
   readonly isCurrent: () => boolean;
@@ -125,10 +127,17 @@ export class Founding {
       ...(isDiskFull() && { lacksRoom: true }),
       ...(isDiskShort() && { isShortOfRoom: true }),
     };
-    const hold = this.#parts.holdsLevel === true && { holdsLevel: true };
+    const hold = {
+      ...(this.#holdsLevel && { holdsLevel: true }),
+      ...(this.#parts.mayBeRefused?.() && { mayBeRefused: true }),
+    };
     const unreached = voters().filter((id) => id !== memberId && !isConnected(id));
     const links = unreached.length > 0 && { unreached };
     return { ...lineageOf(this.#told, isEmpty), voters: voters(), ...room, ...hold, ...links };
+  }
+
+  get #holdsLevel(): boolean {
+    return this.#parts.holdsLevel === true || this.#parts.mayBeRefused?.() === true;
   }
 
   /** The voters for which the next step waits; empty on followers, and when all is done. */
@@ -287,9 +296,9 @@ export class Founding {
 
   /** A member that was not seen yet may hold the level too, but it is awaited anyway. */
   #isHeld(): boolean {
-    const { memberId: self, holdsLevel, others, lineageOf, log, state } = this.#parts;
+    const { memberId: self, others, lineageOf, log, state } = this.#parts;
     const holders = others().filter((id) => lineageOf(id)?.holdsLevel);
-    if (holdsLevel === true) holders.push(self);
+    if (this.#holdsLevel) holders.push(self);
     this.#awaited = holders.map((memberId) => ({ memberId, ...HOLDS }));
     const isHeld = holders.length > 0;
     if (isHeld && !this.#wasHeld) {
