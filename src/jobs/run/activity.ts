@@ -10,6 +10,8 @@ export class RunningFunctions {
   usesSignal = false;
   /** True once the handler has entered a `workflow`. */
   isWorkflow = false;
+  /** The wall time at which an attempt of a step last began or ended. */
+  steppedMs = 0;
   /** The attempts of steps among them, the oldest first. */
   #runningAttempts: Set<Attempt> | null = null;
   #count = 0;
@@ -27,12 +29,14 @@ export class RunningFunctions {
   begin(attempt: Attempt | null): () => void {
     let hasEnded = false;
     this.#count++;
-    if (attempt !== null)
+    if (attempt !== null) {
       this.#runningAttempts = (this.#runningAttempts ?? new Set<Attempt>()).add(attempt);
+      this.steppedMs = Date.now();
+    }
     return () => {
       if (hasEnded) return;
       hasEnded = true;
-      if (attempt !== null) this.#runningAttempts?.delete(attempt);
+      if (attempt !== null && this.#runningAttempts?.delete(attempt)) this.steppedMs = Date.now();
       if (--this.#count === 0) this.#onQuiet?.();
     };
   }
