@@ -90,7 +90,10 @@ export { StepError } from './records/step-error.ts';
 export type { TimelineEntry } from './records/timeline.ts';
 export { markOf } from './records/writes.ts';
 export type {
+  ChildData,
   ChildOptions,
+  ChildQueue,
+  ChildResult,
   FailedAttempt,
   Job,
   JobFailure,
@@ -101,6 +104,7 @@ export type {
   StepOptions,
   StepRun,
   WaitOptions,
+  WithQueue,
   WorkOptions,
 } from './run/context.ts';
 export { type FanOutOptions, type FanOutResult, fanOut } from './run/fan-out.ts';

@@ -79,13 +79,18 @@ export interface ChildOptions extends JobOptions {
 
 /** The result of `queue`. `child` and `fanOut` take the types of its data and its result. */
 export interface ChildQueue<Data = never, Result = unknown> {
+  /** Gives the type of the data. */
   add(data: Data, options: never): unknown;
+  /** Gives the type of the result. */
   result(id: string): Promise<Result>;
 }
 
+/** The type of the data that this queue takes. */
 export type ChildData<Of> = Of extends ChildQueue<infer Data> ? Data : never;
+/** The type of a result of this queue, as its parent gets it. */
 export type ChildResult<Of> =
   Of extends ChildQueue<never, infer Result> ? Jsonified<Result> : never;
+/** These options with a queue object in place of a queue's name. */
 export type WithQueue<Options, Of> = Omit<Options, 'queue'> & { readonly queue: Of };
 
 /** The second argument of a handler. */

@@ -1,6 +1,9 @@
 import { deepEqual, equal } from 'node:assert/strict';
 import {
+  type ChildData,
   type ChildOptions,
+  type ChildQueue,
+  type ChildResult,
   type ClearedState,
   type ClearOptions,
   type Deduplication,
@@ -19,6 +22,7 @@ import {
   type Schedule,
   type ScheduleSpec,
   type SchedulesOptions,
+  type WithQueue,
 } from '../../../src/recipes/index.ts';
 import { withVirtualCluster } from '../../../src/sim/app/index.ts';
 
@@ -38,9 +42,15 @@ export function useJobOptions(): Promise<void> {
     const [images, stop] = [queue<number, number>(clerk, 'images'), new AbortController()];
     const limited: JobOptions = { name: 'resize', group: 'ann', groupConcurrency: 2, attempts: 2 };
     const asChild: ChildOptions = { ...limited, queue: 'images', backoffMs: 1 };
+    const typed: WithQueue<ChildOptions, ChildQueue<number, number>> = {
+      ...asChild,
+      queue: images,
+    };
     const handlers: NamedHandlers<Jobs> = {
       album: async ({ data }, { child }) => {
-        const sizes = await Promise.all(data.map((n) => child<number>(`${n}`, n, asChild)));
+        const sizeOf = (n: ChildData<typeof images>, at: number) =>
+          at === 0 ? child(`${n}`, n, typed) : child<number>(`${n}`, n, asChild);
+        const sizes: ChildResult<typeof images>[] = await Promise.all(data.map(sizeOf));
         return sizes.reduce((sum, size) => sum + size);
       },
     };
