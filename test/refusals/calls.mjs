@@ -121,6 +121,7 @@ function queueCalls(clerk) {
     'queue.list': (o) => jobs.list('ready', o),
     'queue.clear': (o) => jobs.clear('ready', o),
     'queue.reschedule': (o) => jobs.reschedule('a', 0, o),
+    'queue.changePriority': (o) => jobs.changePriority('a', 1, o),
     'queue.add': (o, v) => jobs.add(v, o),
     'queue.send': (o, v) => jobs.send('a', 'paid', v, o),
     'queue.schedule': (o, v) => jobs.schedule('a', { everyMs: 9_000, data: v, ...o }),
