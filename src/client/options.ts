@@ -116,6 +116,8 @@ export interface CheckedOptions {
   readonly discover: boolean;
   readonly strictSeq: boolean;
   readonly refuseExpiredSession: boolean;
+  /** The caller has asked for both, so a name whose numbers are mixed with a lock's is refused. */
+  readonly refusesCollision: boolean;
   readonly as: ValueAs;
 }
 
@@ -151,6 +153,7 @@ export function checkOptions(options: ClerkOptions<ValueAs>): CheckedOptions {
       options.requestTimeoutMs ?? CLERK_LIMITS.requestTimeoutMs,
       'requestTimeoutMs',
     ),
+    refusesCollision: options.strictSeq === true && options.refuseExpiredSession === true,
     strictSeq: flagOf(options.strictSeq ?? name !== null, 'strictSeq'),
     refuseExpiredSession: flagOf(
       options.refuseExpiredSession ?? name !== null,

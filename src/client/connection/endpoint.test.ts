@@ -74,6 +74,7 @@ describe('options', () => {
       as: 'text',
       strictSeq: false,
       refuseExpiredSession: false,
+      refusesCollision: false,
       endpoints: [
         { host: 'a', port: 1, tls: false },
         { host: 'b', port: 2, tls: false },

@@ -40,8 +40,7 @@ test.each(Object.entries(AROUND))('a loop inside %s never ends well', async (_, 
     expect(await world.refusal(run())).toMatchObject({ outcome: 'notApplied', message });
   await world.run((await world.clerk({ session: 's' })).put('unnumbered', ''));
   const both = { session: 's', strictSeq: true, refuseExpiredSession: true };
-  const { session } = await world.clerk(both);
-  expect(() => session?.lastSeq).toThrow('another clerk');
+  expect(await world.refusal(world.connect(both))).toMatchObject({ message });
 });
 
 test.each(Object.entries(AROUND))(

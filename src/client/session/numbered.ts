@@ -42,7 +42,10 @@ interface Past {
  */
 export class NameCheck {
   readonly #core: Pick<Core, 'ask'>;
-  readonly #options: Pick<CheckedOptions, 'strictSeq' | 'refuseExpiredSession'>;
+  readonly #options: Pick<
+    CheckedOptions,
+    'strictSeq' | 'refuseExpiredSession' | 'refusesCollision'
+  >;
   /** True once the application has got `clerk.session`, so that it may rely on `lastSeq`. */
   #isShown = false;
   #collision: OpenedSession | null = null;
@@ -54,8 +57,9 @@ export class NameCheck {
     this.#options = options;
   }
 
-  /** A numbered write has met a lock's seq in this session. */
+  /** A numbered write has met a lock's seq in this session. @throws KvError INVALID_ARGUMENT */
   noteCollision(session: OpenedSession): void {
+    if (this.#options.refusesCollision) throw collisionError(session);
     if (this.#options.strictSeq) this.#collision = session;
   }
 
