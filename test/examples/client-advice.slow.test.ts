@@ -177,7 +177,7 @@ test('resolve judges the documented number of abandoned transactions', async () 
 });
 
 test("a burst above a user's rate times out, and is not OVERLOADED", async () => {
-  expect(rowOf('reference/ACCESS.md', 'a burst above the rate')).toContain('`DEADLINE_`');
+  expect(rowOf('reference/ACCESS.md', 'Requests above the rate wait')).toContain('`DEADLINE_`');
   const member = await testMember({ bcryptCost: 4 });
   await enableLogins(member.url);
   await limitUser({ endpoints: member.url, auth: ROOT }, 'ann', { requestsPerSecond: 1 });

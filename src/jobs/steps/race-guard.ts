@@ -141,7 +141,7 @@ export class RaceGuard {
     if (this.isHolding) void this.#call.scheduler.turn().then(() => this.#look(null));
   }
 
-  /** Call it before each outcome. A winner behind an `await` outside steps may have to end first. */
+  /** Call it before each outcome. A winner behind a plain `await` may have to end first. */
   pauseOutcomes({ decisions, order }: Parts['store']): void {
     if (this.#openRaces.size === 0 || this.#pause !== null || this.#isClosed) return;
     if (this.#overdue.size >= VAIN_PAUSES_MAX) return;
