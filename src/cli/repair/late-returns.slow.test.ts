@@ -1,4 +1,4 @@
-import { cpSync, rmSync } from 'node:fs';
+import { cpSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
 import { type Network, systemNetwork } from '../../io/index.ts';
@@ -75,7 +75,13 @@ test.each([
   await members.agreed();
   const file = join(members.root, 'a.snap');
   const saving = ['snapshot', 'save', file, '--endpoints', members.clientUrl('a')];
-  expect(await run(saving, new TestHost())).toBe(0);
+  // The first leader records the members soon after its election.
+  const savesMembers = async (): Promise<boolean> => {
+    rmSync(file, { force: true });
+    expect(await run(saving, new TestHost())).toBe(0);
+    return readFileSync(file).includes(members.peerUrl('b'));
+  };
+  await expect.poll(savesMembers, WITHIN).toBe(true);
   await members.stop('a', 'b', 'c');
   await begin(file);
   await members.append(', new');
