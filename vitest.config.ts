@@ -118,7 +118,7 @@ export default defineConfig({
     // Files share a process and its modules: starting anew would take half of their time.
     isolate: false,
     // Without it, every project of every run transforms all sources again.
-    experimental: { fsModuleCache: true },
+    fsModuleCache: true,
     projects: projects.map((project, at) => ({
       extends: true as const,
       test: {

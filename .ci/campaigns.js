@@ -14,13 +14,12 @@
  *   tools tests below it. The longest entry of the table decides, so each file runs only once.
  * @property {readonly string[]} [commands] Lines of bash. Each is a check.
  * @property {number} [workers] Files that run at the same time. Default: 2.
- * @property {number} [node] The version of Node for its files. Default: that of the machine.
  * @property {Readonly<Record<string, string>>} [variables] More variables for its files.
  */
 
 /**
  * - `first`: may rebuild dist/, so nothing else runs meanwhile.
- * - `background`: only computes. It runs on Node 24, in the time that the next phase leaves idle.
+ * - `background`: only computes. It runs in the time that the next phase leaves idle.
  * - `foreground`: has real clocks, and often waits.
  * - `last`: needs both cores, or rebuilds dist/.
  *
@@ -218,7 +217,6 @@ export const CAMPAIGNS = [
       ...tests('src/replica', 'commit-watch disk-watch slow-link.slow storm'),
       ...tests('src/server', 'access/jwt-tokens access/passwords member/service snapshots/file'),
     ],
-    node: 24,
     guards: [...PROCESSES, ...src('etcd gateway undo work jobs recipes watch'), 'proto/'],
   },
   {
@@ -273,14 +271,6 @@ export const CAMPAIGNS = [
     guards: [...PROCESSES, ...src('advice doctor backup bucket etcd watch bbolt'), '.ci/etcd'],
   },
   {
-    // Sockets, TLS, native code and the timers of `quorate/sim` differ between versions of Node.
-    name: 'nodes',
-    part: 4,
-    phase: 'last',
-    commands: ['tests_on_node 24', 'tests_on_node 26'],
-    guards: src('io options tls store transport grpc gateway client member server sim'),
-  },
-  {
     // All rows would take too long. A timeout counts as noticed, so this needs idle cores.
     name: 'safeguards',
     part: 4,
@@ -292,14 +282,14 @@ export const CAMPAIGNS = [
     name: 'image',
     part: 4,
     phase: 'last',
-    commands: ['on_node 24 .ci/image'],
+    commands: ['.ci/image'],
     guards: [...src('cli'), 'packaging/', 'package.json', '.ci/image', '.dockerignore'],
   },
   {
     name: 'platforms',
     part: 4,
     phase: 'last',
-    commands: ['windows', 'musl', 'arm64'].map((name) => `on_node 24 .ci/platforms ${name}`),
+    commands: ['windows', 'musl', 'arm64'].map((name) => `.ci/platforms ${name}`),
     guards: [
       ...src('io options tls store wal transport member server cli'),
       'package.json',

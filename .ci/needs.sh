@@ -20,7 +20,6 @@ declare -A conda=(
   [kubernetes]='kube-apiserver:kubernetes-server=1.34 helm:kubernetes-helm'
 )
 
-declare -A nodes=([install]='20.19 22 26' [nodes]=26)
 declare -A real_etcd=([etcd]=yes [operator]=yes [system]=yes)
 
 mkdir "$report/bin"
@@ -66,12 +65,3 @@ conda_packages() {
 }
 
 npm_packages() { npm ci --prefix .ci/packages; }
-
-# They are copied out of npm's cache, because some tests start Node as another user.
-other_nodes() {
-  local version node
-  for version in 24 $(needed nodes); do
-    node=$(cd "$report" && npx --yes -p "node@$version" node -p process.execPath)
-    install -D "$node" "$report/node-$version/node"
-  done
-}

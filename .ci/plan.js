@@ -8,7 +8,6 @@
  *   commands NAME   a campaign's commands
  *   files NAME      its test files
  *   variables NAME  the variables for these files
- *   node NAME       their version of Node, if it is not the machine's
  */
 
 import { spawnSync } from 'node:child_process';
@@ -84,7 +83,6 @@ function answer(question, argument) {
     CAMPAIGNS.find(({ name }) => name === argument) ?? refuse(`there is no campaign '${argument}'`);
   if (question === 'commands') return campaign.commands ?? [];
   if (question === 'files') return filesOf(campaign);
-  if (question === 'node') return campaign.node === undefined ? [] : [campaign.node];
   if (question !== 'variables') refuse(`plan.js knows no question '${question}'`);
   const { workers = 2, variables } = campaign;
   const all = { QUORATE_TEST_SCALE: 'full', VITEST_MAX_WORKERS: workers, ...variables };

@@ -78,9 +78,6 @@ collect() {
   done
 }
 
-# on_node VERSION COMMAND…: runs the command with that Node first in the PATH.
-on_node() { PATH="$report/node-$1:$PATH" "${@:2}"; }
-
 # clone_as_on_windows DIR: checks out the working tree's files, committed or not, as Git for Windows
 # does. It uses a repository of its own, so it needs no history and changes none.
 clone_as_on_windows() {

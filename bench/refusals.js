@@ -128,7 +128,7 @@ async function grpc(port, path, bytes, isCompressed = false) {
       stream.on('response', onHeaders).on('trailers', onHeaders).on('error', reject);
       stream.on('close', () => reject(new Error(`${path} got no answer`)));
       stream.on('data', (data) => {
-        const [refusal] = /[ -~]*(exceeds|longer than|more than)[ -~]*/.exec(data) ?? [];
+        const [refusal] = /[ -~]*(exceeds|longer than|more than)[ -~]*/.exec(`${data}`) ?? [];
         if (refusal !== undefined) resolve(refusal);
       });
     });

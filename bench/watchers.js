@@ -97,7 +97,7 @@ function watch(url, prefixes, delaysMs) {
     const stream = openCall(connectHttp2(url), '/etcdserverpb.Watch/Watch').on('error', reject);
     let rest = Buffer.alloc(0);
     let created = 0;
-    stream.on('data', (chunk) => {
+    stream.on('data', (/** @type {Buffer} */ chunk) => {
       rest = Buffer.concat([rest, chunk]);
       while (rest.length >= 5 && rest.length >= 5 + rest.readUInt32BE(1)) {
         const end = 5 + rest.readUInt32BE(1);

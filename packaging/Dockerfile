@@ -1,5 +1,5 @@
 # From the root of a checkout: docker build -f packaging/Dockerfile -t quorate:0.10.0 .
-FROM node:24-slim AS build
+FROM node:26-slim AS build
 WORKDIR /source
 COPY . .
 # `npm ci` compiles the package.
@@ -7,7 +7,7 @@ RUN npm ci && npm pack --ignore-scripts && npm install --global --prefix /instal
 # A backup needs this optional package for a pod's role.
 RUN npm install --global --prefix /installed @aws-sdk/credential-providers@3
 
-FROM node:24-slim
+FROM node:26-slim
 COPY --from=build /installed /usr/local
 # Any user id works, even without a name. That user or its group must own the volume.
 RUN install -d -m 0770 -o node -g 0 /var/lib/quorate

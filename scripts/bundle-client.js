@@ -66,7 +66,7 @@ async function bundle({ input, plugins, format, entryFileNames, chunkFileNames }
     input,
     plugins,
     platform: 'node',
-    transform: { target: 'node20.19' },
+    transform: { target: 'node26' },
     external: Object.keys({ ...dependencies, ...peerDependencies }).filter((it) => it !== INLINED),
     makeAbsoluteExternalsRelative: false,
     // Our modules do nothing on import, so an `index.ts` brings only the names that are used.

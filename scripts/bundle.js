@@ -51,6 +51,15 @@ const requireLmdb = {
   renderChunk: (code) => code.replace(/import\(("lmdb"|"ws")\)/g, 'require($1)'),
 };
 
+/** A default import copies all names of a module of Node, and could not be deferred. */
+const requireBuiltins = {
+  name: 'require-builtins',
+  transform: {
+    filter: { id: /node_modules.commander/ },
+    handler: (code) => code.replace(/import (\w+) from ('node:\w+')/g, 'const $1 = require($2)'),
+  },
+};
+
 /**
  * The variable of a deferred module holds a proxy, until the first access loads the module. That
  * saves a short command 6 to 10 % of its CPU time.
@@ -141,7 +150,7 @@ const { output: files } = await build({
   cwd: root,
   input: join(sources, 'cli', 'main.ts'),
   platform: 'node',
-  transform: { target: 'node20.19' },
+  transform: { target: 'node26' },
   external: Object.keys({ ...dependencies, ...peerDependencies }).filter(
     (name) => !INLINED.includes(name),
   ),
@@ -152,7 +161,9 @@ const { output: files } = await build({
     moduleSideEffects: (id, isExternal) =>
       !isExternal && !id.startsWith(sources) && !id.includes('@exodus'),
   },
-  plugins: [keepUrls, requireLmdb, deferBuiltins, plainMembers].map(required),
+  plugins: [keepUrls, requireLmdb, requireBuiltins, deferBuiltins, plainMembers].map(required),
+  // The re-exports of our `index.ts` files prevent this one optimization.
+  checks: { ineffectiveChunkOptimization: false },
   write: false,
   output: {
     format: 'cjs',

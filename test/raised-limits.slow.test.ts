@@ -114,7 +114,7 @@ test('JSON carries large values both ways, and a watch goes on after one', async
   const watch = request(`${plain.url}/v3/watch`, { method: 'POST' });
   const [input] = await once(watch.end(JSON.stringify({ create_request: { key } })), 'response');
   const lines = createInterface({ input })[Symbol.asyncIterator]();
-  const nextEvent = async () => JSON.parse((await lines.next()).value).result.events?.[0];
+  const nextEvent = async () => JSON.parse(`${(await lines.next()).value}`).result.events?.[0];
   await nextEvent();
   const put = await post(`${follower.url}/v3/kv/put`, { key, value: HUGE.toString('base64') });
   expect(put.status).toBe(200);

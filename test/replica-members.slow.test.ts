@@ -42,7 +42,7 @@ function load(at: (name: string) => Replica) {
   let isOver = false;
   const write = async (name: string): Promise<void> => {
     const replica = at(name);
-    for (const id = writers.length; !isOver; ) {
+    for (const id = writers.length; !isOver;) {
       const item = `${name}${id} ${answered.size}`;
       try {
         answered.set(item, await replica.execute(item));

@@ -1,6 +1,8 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 
-test('property tests draw the same inputs in every run', () => {
-  expect(fc.sample(fc.nat(), 5)).toEqual(fc.sample(fc.nat(), 5));
+test('property tests draw the same inputs in every run', async () => {
+  expect(await fc.sample(fc.nat(), { numRuns: 5 })).toEqual(
+    await fc.sample(fc.nat(), { numRuns: 5 }),
+  );
 });

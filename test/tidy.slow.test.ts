@@ -194,6 +194,11 @@ test(`no line has more than ${LINE_CHARACTERS_MAX} characters`, () => {
   expect(long).toEqual([]);
 });
 
+test('each property is awaited, because it would otherwise pass in any case', () => {
+  const floating = /^\s*fc\.assert\(/m;
+  expect(files.filter(({ text }) => floating.test(text)).map(({ path }) => path)).toEqual([]);
+});
+
 test(`no function of production code has more than ${FUNCTION_LINES_MAX} lines of code`, () => {
   expect(production.flatMap((file) => longFunctions(file.ast))).toEqual([]);
 });

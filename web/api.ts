@@ -55,7 +55,7 @@ export async function readLines<Line>(
     const either = AbortSignal.any([signal, stalled.signal]);
     const { body, headers } = await post(`dashboard/api/${name}`, request, either);
     const reader = body?.pipeThrough(new TextDecoderStream()).getReader();
-    for (let rest = ''; ; ) {
+    for (let rest = ''; ;) {
       const text = (await reader?.read())?.value;
       if (text === undefined || signal.aborted) return;
       clearTimeout(timer);

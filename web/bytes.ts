@@ -57,7 +57,7 @@ export function tokensOf(json: Uint8Array): Token[] {
 /** `hasLines` keeps line breaks and tabs. */
 export function piecesOf(bytes: Uint8Array, hasLines: boolean): Piece[] {
   const pieces: { text: string; isEscape: boolean }[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const byte = bytes[at] ?? 0;
     const length = byte < 0xc0 ? 1 : byte < 0xe0 ? 2 : byte < 0xf0 ? 3 : 4;
     const character =

@@ -30,7 +30,7 @@ jobs:
     timeout-minutes: 90
     # The stages install Debian's packages, and some tests make namespaces.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --init --privileged
     strategy:
       fail-fast: false
@@ -57,7 +57,7 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
       - run: npm ci
       - run: node test/install/program.mjs
       - run: npm run demo
@@ -66,7 +66,7 @@ jobs:
   alpine:
     runs-on: ubuntu-latest
     timeout-minutes: 20
-    container: node:24-alpine
+    container: node:26-alpine
     steps:
       - uses: actions/checkout@v5
       - run: npm ci

@@ -22,7 +22,7 @@ jobs:
           fetch-depth: 0
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
       - run: npm run release
       - run: git add --all && git diff --cached --binary >fixtures.patch
       - uses: actions/upload-artifact@v4

@@ -100,7 +100,7 @@ export function call(url, path, message = new Uint8Array(0), tls = {}) {
     const fields = {};
     stream.on('response', (headers) => Object.assign(fields, headers));
     stream.on('trailers', (headers) => Object.assign(fields, headers));
-    stream.on('data', (chunk) => chunks.push(chunk)).on('error', reject);
+    stream.on('data', (/** @type {Buffer} */ chunk) => chunks.push(chunk)).on('error', reject);
     stream.on('close', () => {
       if (fields['grpc-status'] === '0') resolve(Buffer.concat(chunks).subarray(5));
       else reject(new Error(`${path}: ${fields['grpc-message']}`));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Type } from 'protobufjs';
 import { describe, expect, test } from 'vitest';
 import { slow } from '../io/testing/tiers.ts';
@@ -66,31 +66,31 @@ describe('our codec and protobufjs on the .proto file', () => {
     expect(reencode(type, bytes)).toEqual(Buffer.from(bytes));
   }
 
-  slow('a command means the same to both, and its bytes are those of protobufjs', () => {
+  slow('a command means the same to both, and its bytes are those of protobufjs', async () => {
     const type = messageType('Command');
     const check = fc.property(arbCommand, (command) => {
       agree(type, command, encodeCommand, decodeCommand, commandPlain);
     });
-    fc.assert(check, CHECK);
+    await fc.assert(check, CHECK);
   });
 
-  slow('an answer means the same to both, and its bytes are those of protobufjs', () => {
+  slow('an answer means the same to both, and its bytes are those of protobufjs', async () => {
     const type = messageType('Answer');
     const check = fc.property(arbAnswer, (answer) => {
       agree(type, answer, encodeAnswer, decodeAnswer, answerPlain);
     });
-    fc.assert(check, CHECK);
+    await fc.assert(check, CHECK);
   });
 
-  slow('a row of requests means the same to both', () => {
+  slow('a row of requests means the same to both', async () => {
     const type = messageType('ExecuteRequest');
     const check = fc.property(fc.array(arbExecuteRequest, { maxLength: 5 }), (requests) => {
       agree(type, requests, encodeExecuteRequests, decodeExecuteRequests, requestsPlain);
     });
-    fc.assert(check, CHECK);
+    await fc.assert(check, CHECK);
   });
 
-  test('a row of replies means the same to both', () => {
+  test('a row of replies means the same to both', async () => {
     const type = messageType('ExecuteReply');
     const check = fc.property(fc.array(arbIdentifiedAnswer, { maxLength: 5 }), (replies) => {
       const bytes = encodeExecuteReplies(replies);
@@ -98,10 +98,10 @@ describe('our codec and protobufjs on the .proto file', () => {
       expect(decodeExecuteReply(bytes)).toEqual(reply);
       expect(understood(type, bytes)).toEqual(replyPlain(reply));
     });
-    fc.assert(check, CHECK);
+    await fc.assert(check, CHECK);
   });
 
-  test('hello means the same to both', () => {
+  test('hello means the same to both', async () => {
     const type = messageType('ExecuteReply');
     const check = fc.property(arbHello, (hello) => {
       const bytes = encodeHello(hello);
@@ -109,18 +109,18 @@ describe('our codec and protobufjs on the .proto file', () => {
       expect(decodeExecuteReply(bytes)).toEqual(reply);
       expect(understood(type, bytes)).toEqual(replyPlain(reply));
     });
-    fc.assert(check, CHECK);
+    await fc.assert(check, CHECK);
   });
 
-  slow('a status means the same to both', () => {
+  slow('a status means the same to both', async () => {
     const type = messageType('StatusResult');
     const check = fc.property(arbMemberStatus, (status) => {
       agree(type, status, encodeStatus, decodeStatus, statusPlain);
     });
-    fc.assert(check, CHECK);
+    await fc.assert(check, CHECK);
   });
 
-  test('the unary messages are the bodies of the commands, queries and answers', () => {
+  test('the unary messages are the bodies of the commands, queries and answers', async () => {
     const check = fc.property(arbCommand, arbAnswer, arbUint, arbUint, (command, answer, a, b) => {
       if (command.type === 'openSession') {
         const bytes = messageType('OpenSession')
@@ -145,7 +145,7 @@ describe('our codec and protobufjs on the .proto file', () => {
       const resolve = messageType('ResolveRequest').encode({ sessionId: a, seq: b }).finish();
       expect(decodeResolve(resolve)).toEqual({ type: 'resolve', sessionId: a, seq: b });
     });
-    fc.assert(check, CHECK);
+    await fc.assert(check, CHECK);
   });
 });
 

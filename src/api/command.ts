@@ -350,12 +350,7 @@ export interface TxnResult {
 }
 
 export type TxnOperationResult =
-  | PutResult
-  | AppendResult
-  | DeleteResult
-  | RangeResult
-  | TxnResult
-  | ComputedResult;
+  PutResult | AppendResult | DeleteResult | RangeResult | TxnResult | ComputedResult;
 
 export interface SkipResult {
   readonly type: 'skip';

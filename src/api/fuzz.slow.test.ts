@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { SEED } from '../io/testing/variables.ts';
 import { DecodeError, hex, Prng } from '../lib/index.ts';
@@ -67,21 +67,22 @@ const DECODERS = [
 ];
 
 /** Valid encodings of everything. */
-function corpus(): Uint8Array[] {
-  const sample = <T>(arbitrary: fc.Arbitrary<T>, encode: (value: T) => Uint8Array): Uint8Array[] =>
-    fc.sample(arbitrary, { seed: SEED, numRuns: 100 }).map(encode);
-  return [
-    ...sample(arbCommand, encodeCommand),
-    ...sample(arbAnswer, encodeAnswer),
-    ...sample(fc.array(arbExecuteRequest, { maxLength: 4 }), encodeExecuteRequests),
-    ...sample(fc.array(arbIdentifiedAnswer, { maxLength: 4 }), encodeExecuteReplies),
-    ...sample(arbMemberStatus, encodeStatus),
-    ...sample(arbKnownMembers, encodeMembers),
-    ...sample(arbMemberRequest, encodeChangeMembers),
-    ...sample(arbMemberCommand, encodeMemberCommand),
-    ...sample(arbMemberRequest, encodeMemberRequest),
-    ...sample(arbMemberReply, encodeMemberReply),
-  ].filter((bytes) => bytes.length > 0 && bytes.length <= INPUT_BYTES_MAX);
+async function corpus(): Promise<Uint8Array[]> {
+  const sample = async <T>(arbitrary: fc.Arbitrary<T>, encode: (value: T) => Uint8Array) =>
+    (await fc.sample(arbitrary, { seed: SEED, numRuns: 100 })).map(encode);
+  const all = await Promise.all([
+    sample(arbCommand, encodeCommand),
+    sample(arbAnswer, encodeAnswer),
+    sample(fc.array(arbExecuteRequest, { maxLength: 4 }), encodeExecuteRequests),
+    sample(fc.array(arbIdentifiedAnswer, { maxLength: 4 }), encodeExecuteReplies),
+    sample(arbMemberStatus, encodeStatus),
+    sample(arbKnownMembers, encodeMembers),
+    sample(arbMemberRequest, encodeChangeMembers),
+    sample(arbMemberCommand, encodeMemberCommand),
+    sample(arbMemberRequest, encodeMemberRequest),
+    sample(arbMemberReply, encodeMemberReply),
+  ]);
+  return all.flat().filter((bytes) => bytes.length > 0 && bytes.length <= INPUT_BYTES_MAX);
 }
 
 /** One to three of: a flipped bit, a random byte, a cut, a doubled piece, a huge varint. */
@@ -146,10 +147,10 @@ function attack(input: Uint8Array, origin: string): 'decoded' | 'refused' {
 }
 
 describe('bytes of an enemy', () => {
-  test('mutated messages are decoded or refused; neither copies twice their size', () => {
+  test('mutated messages are decoded or refused; neither copies twice their size', async () => {
     const prng = new Prng(SEED);
     const tally = { decoded: 0, refused: 0 };
-    for (const [i, sample] of corpus().entries()) {
+    for (const [i, sample] of (await corpus()).entries()) {
       for (let round = 0; round < MUTATIONS_PER_SAMPLE; round++) {
         tally[attack(mutated(sample, prng), `seed ${SEED}, sample ${i}, round ${round}`)]++;
       }
@@ -166,10 +167,10 @@ describe('bytes of an enemy', () => {
     }
   });
 
-  test('every decoded message has a canonical form, which decodes and encodes to itself', () => {
+  test('every decoded message has a canonical form, which decodes and encodes to itself', async () => {
     const prng = new Prng(SEED + 2);
     let decoded = 0;
-    for (const sample of corpus()) {
+    for (const sample of await corpus()) {
       for (let round = 0; round < 10; round++) {
         const input = mutated(sample, prng);
         let command: ReturnType<typeof decodeCommand>;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { sampled, slow } from '../io/testing/tiers.ts';
 import { atOnce, ByteWriter } from '../lib/index.ts';
@@ -16,8 +16,8 @@ import { stepRowOf, stepsOf } from './operations.ts';
 import { writesTwice } from './overlap.ts';
 import { arbCommand } from './testing/arbitraries.ts';
 
-test('a command is encoded and decoded in steps as it is at once', () => {
-  fc.assert(
+test('a command is encoded and decoded in steps as it is at once', async () => {
+  await fc.assert(
     fc.property(arbCommand, (command) => {
       const bytes = encodeCommand(command);
       expect(atOnce(decodeCommandInSteps(bytes, DEFAULT_LIMITS))).toEqual(decodeCommand(bytes));
@@ -93,7 +93,7 @@ function hasCollision(step: TxnOperation): boolean {
   );
 }
 
-slow('the sorted check for duplicate keys agrees with a comparison of all pairs', () => {
+slow('the sorted check for duplicate keys agrees with a comparison of all pairs', async () => {
   const agrees = (txn: Txn): boolean => atOnce(writesTwice(txn)) === hasCollision(txn);
-  fc.assert(fc.property(arbTxn(2), agrees), { numRuns: sampled(5_000) });
+  await fc.assert(fc.property(arbTxn(2), agrees), { numRuns: sampled(5_000) });
 });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { sampled, slow } from '../io/testing/tiers.ts';
 import { ByteReader, ByteWriter, DecodeError, hex } from '../lib/index.ts';
@@ -49,7 +49,7 @@ const MEMBER: MemberRecord = {
 };
 
 describe('between members, and in the log', () => {
-  test('an encoded value decodes to itself', () => {
+  test('an encoded value decodes to itself', async () => {
     const check = fc.property(
       arbMemberCommand,
       arbMemberRequest,
@@ -64,10 +64,10 @@ describe('between members, and in the log', () => {
         expect(readMemberRecord(new ByteReader(writer.finish()))).toEqual(record);
       },
     );
-    fc.assert(check);
+    await fc.assert(check);
   });
 
-  test('no bytes are two of: a command of the members, a request, an answer', () => {
+  test('no bytes are two of: a command of the members, a request, an answer', async () => {
     const check = fc.property(
       arbMemberCommand,
       arbMemberRequest,
@@ -79,7 +79,7 @@ describe('between members, and in the log', () => {
         expect(decodeMemberReply(encodeAnswer(answer))).toBeNull();
       },
     );
-    fc.assert(check);
+    await fc.assert(check);
   });
 
   test('the bytes are those that logs have', () => {
@@ -95,7 +95,7 @@ describe('between members, and in the log', () => {
     expect(hex(encodeMemberReply(refused))).toBe('030e6e6f');
   });
 
-  test('cut short, or with more behind it, a request is refused', () => {
+  test('cut short, or with more behind it, a request is refused', async () => {
     const check = fc.property(arbMemberRequest, (request) => {
       const bytes = encodeMemberRequest(request);
       for (let end = 0; end < bytes.length; end++) {
@@ -103,7 +103,7 @@ describe('between members, and in the log', () => {
       }
       expect(() => decodeMemberRequest(Uint8Array.of(...bytes, 0))).toThrow(DecodeError);
     });
-    fc.assert(check, { numRuns: sampled(30) });
+    await fc.assert(check, { numRuns: sampled(30) });
   });
 });
 
@@ -118,7 +118,7 @@ describe('protobufjs on the .proto file', () => {
       replaces: String(replaces ?? ''),
     });
 
-  test('reads the members as we wrote them', () => {
+  test('reads the members as we wrote them', async () => {
     const check = fc.property(arbKnownMembers, (known) => {
       const bytes = encodeMembers(known);
       expect(decodeMembers(bytes)).toEqual(known);
@@ -130,19 +130,19 @@ describe('protobufjs on the .proto file', () => {
         }),
       );
     });
-    fc.assert(check);
+    await fc.assert(check);
   });
 
-  test('reads a change as we wrote it', () => {
+  test('reads a change as we wrote it', async () => {
     const check = fc.property(arbMemberRequest, (request) => {
       const bytes = encodeChangeMembers(request);
       expect(decodeChangeMembers(bytes)).toEqual(request);
       expect(understood(messageType('ChangeMembersRequest'), bytes)).toEqual(changePlain(request));
     });
-    fc.assert(check);
+    await fc.assert(check);
   });
 
-  slow('reads what became of a change, and who leads, as we wrote it', () => {
+  slow('reads what became of a change, and who leads, as we wrote it', async () => {
     const id = arbId.map((value) => value || 1n);
     const text = arbText.map((value) => value || 'why');
     const arbResult: fc.Arbitrary<ChangeMembersResult> = fc.oneof(
@@ -178,7 +178,7 @@ describe('protobufjs on the .proto file', () => {
       const request = understood(messageType('MoveLeaderRequest'), encodeMoveLeader(to));
       expect(request).toEqual({ memberId: String(to) });
     });
-    fc.assert(check);
+    await fc.assert(check);
   });
 
   function changePlain(request: MemberRequest): object {

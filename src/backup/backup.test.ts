@@ -1,7 +1,7 @@
 import { readdirSync } from 'node:fs';
 import { gunzipSync } from 'node:zlib';
 import { Decrypter, generateIdentity, identityToRecipient } from 'age-encryption';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { Mark } from '../api/index.ts';
 import { slow } from '../io/testing/tiers.ts';
@@ -144,7 +144,7 @@ slow('a differing overlap, a differing hash and a newer format are refused', asy
 
 test('a chain reaches the first missing entry, however segments overlap', async () => {
   const spans = fc.array(fc.tuple(fc.integer({ min: 1, max: 20 }), fc.nat(8)), { maxLength: 12 });
-  const holds = fc.asyncProperty(spans, fc.nat(10), async (all, index) => {
+  const holds = fc.property(spans, fc.nat(10), async (all, index) => {
     const life = new LifeFolder(await Archive.open({ archive: memoryBucket() }), 'a'.repeat(32));
     for (const [first, count] of all) {
       const stem = `${life.segmentStem(first + count - 1)}-${life.segmentStem(first).slice(-16)}`;

@@ -10,8 +10,7 @@ import type { SegmentItem } from './segment.ts';
 
 /** Where a replay stops. */
 export type Goal =
-  | { readonly type: 'index' | 'revision'; readonly value: number }
-  | { readonly type: 'end' };
+  { readonly type: 'index' | 'revision'; readonly value: number } | { readonly type: 'end' };
 
 /** Feeds a replay with the log after its base, and compares its state with every mark. */
 export class LogPlayer {

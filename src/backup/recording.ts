@@ -1,6 +1,6 @@
 import type { EntriesChunk } from '../api/index.ts';
 import { backoffMs, type Log, onAbort, sleep } from '../io/index.ts';
-import { asError, deferred } from '../lib/index.ts';
+import { asError } from '../lib/index.ts';
 import { writeBase } from './base-writer.ts';
 import { SegmentChain } from './chain.ts';
 import { BackupError } from './error.ts';
@@ -80,7 +80,7 @@ export class Recording {
   /** The newest stored mark. */
   #point: Point | null = null;
   /** Resolves when the log has grown or ended. */
-  #moved = deferred<void>();
+  #moved = Promise.withResolvers<void>();
   #hasLogEnded = false;
 
   constructor(run: Run, life: LifeFolder, { base, index, bytes, endMs = 0 }: Resumption) {
@@ -103,7 +103,7 @@ export class Recording {
         this.#logBytes += more;
         this.#point = end ?? this.#point;
         this.#moved.resolve();
-        this.#moved = deferred();
+        this.#moved = Promise.withResolvers();
         this.#afterStore();
       },
     });
@@ -119,7 +119,7 @@ export class Recording {
     const { options } = this.#run;
     options.signal?.throwIfAborted();
     const forget = onAbort(options.signal, () => this.#over.abort());
-    const begun = deferred<void>();
+    const begun = Promise.withResolvers<void>();
     const first = this.#base === null ? this.#storeFirstBase(begun.resolve) : null;
     try {
       await Promise.race([first, begun.promise]);

@@ -87,7 +87,7 @@ export class Replay {
     if (entry?.kind !== 'command') return;
     const { timeMs, commands } = decodeBatch(entry.data);
     let best: Entry[] = [];
-    for (let low = 0, high = commands.length - 1; low <= high; ) {
+    for (let low = 0, high = commands.length - 1; low <= high;) {
       const count = (low + high) >> 1;
       const data = encodeBatch({ timeMs, commands: commands.slice(0, count) });
       await this.#redo([{ ...entry, data }]);

@@ -210,7 +210,7 @@ function stateOf(replay: Replay): Omit<BackupState, 'life' | 'time' | 'warnings'
     },
     *keys({ from, to } = { from: new Uint8Array(0), to: null }) {
       const rows = new StateView(state.store);
-      for (let next: Uint8Array | null = from; next !== null; ) {
+      for (let next: Uint8Array | null = from; next !== null;) {
         const page = rows.keys({ from: next, to }, KEYS_PER_PAGE);
         for (const found of page) yield keyValueOf(rows, found);
         const last = page.at(-1);

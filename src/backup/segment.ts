@@ -36,7 +36,7 @@ export function decodeSegment(
     let index = first - 1;
     while (reader.remaining > 0) {
       const { life, entries, mark } = ENTRIES_CHUNK.decode(reader.bytes());
-      for (const inner = new ByteReader(entries); inner.remaining > 0; ) {
+      for (const inner = new ByteReader(entries); inner.remaining > 0;) {
         const start = inner.offset;
         const entry = decodeEntry(inner);
         demand(entry.index === ++index);

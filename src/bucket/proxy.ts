@@ -12,7 +12,7 @@ import { oneLine, withoutLogin } from '../lib/index.ts';
 import { pemText } from '../tls/index.ts';
 import { BucketError } from './bucket.ts';
 
-/* The way to a store: through a proxy, and with a private authority. Node 20 knows no proxies. */
+/* The way to a store: through a proxy, and with a private authority. */
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -141,7 +141,7 @@ export class SecureAgent extends Agent {
 
 /**
  * Makes TLS wait with its handshake until the request has the socket, as on a direct connection.
- * Node 24 drops a connected socket with unread bytes, even if they are a quick store's TLS hello.
+ * Node drops a connected socket with unread bytes, even if they are a quick store's TLS hello.
  */
 function connectingForOneTurn(tunnel: Duplex): Duplex {
   setImmediate(() => {

@@ -86,7 +86,7 @@ export function countTokens(
   const foreign: number[] = [];
   for (const value of values) {
     let strange = 0;
-    for (let at = 0; at < value.length; ) {
+    for (let at = 0; at < value.length;) {
       const append = index.find(value, at);
       if (append === null) {
         strange++;
@@ -110,7 +110,7 @@ function readTokens(value: string, appends: readonly TokenAppend[]): Reading {
   const prefixes = { lengths: [0], highs: [digest.high], lows: [digest.low] };
   let foreign = 0;
   let tokens = 0;
-  for (let at = 0; at < value.length; ) {
+  for (let at = 0; at < value.length;) {
     const append = index.find(value, at);
     if (append === null) {
       foreign++;
@@ -228,7 +228,7 @@ function versionsByLength(reading: Reading): (seen: Seen) => number | null {
     if (seen === null) return 0;
     const { length, hash }: Digest = typeof seen === 'string' ? digestOf(seen) : seen;
     let from = 0;
-    for (let to = lengths.length; from < to; ) {
+    for (let to = lengths.length; from < to;) {
       const middle = (from + to) >>> 1;
       if ((lengths[middle] as number) < length) from = middle + 1;
       else to = middle;

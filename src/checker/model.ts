@@ -224,7 +224,7 @@ export function keysBetween(
 
 function lowerBound(keys: readonly string[], key: string): number {
   let from = 0;
-  for (let to = keys.length; from < to; ) {
+  for (let to = keys.length; from < to;) {
     const middle = (from + to) >>> 1;
     if ((keys[middle] as string) < key) from = middle + 1;
     else to = middle;

@@ -15,6 +15,13 @@
 import { EXIT } from './exit.ts';
 import { processHost } from './host.ts';
 import { run } from './program.ts';
+import { refusalOfRuntime } from './runtime.ts';
+
+const refusal = refusalOfRuntime(process.versions);
+if (refusal !== null) {
+  process.stderr.write(`quorate: ${refusal}\n`);
+  process.exit(EXIT.usage);
+}
 
 // The bundle cannot await here. A command that never finishes must still not report success.
 process.exitCode = EXIT.unknown;

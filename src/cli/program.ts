@@ -139,7 +139,9 @@ function reportUsage(error: CommanderError, program: Command, host: Host): ExitC
     default: {
       const text = oneLine(error.message)
         .replace(/^error: /, '')
-        .replace(/^(required )?option /, '$1flag ');
+        .replace(/^(required )?option /, '$1flag ')
+        // One argument too many is often a password.
+        .replace(/^(too many arguments.*? but got \d+):.*/, '$1.');
       host.err(`error: ${text}`);
       return EXIT.usage;
     }

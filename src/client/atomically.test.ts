@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test, vi } from 'vitest';
 import { singleKey } from '../api/index.ts';
 import { sampled, slow, some } from '../io/testing/tiers.ts';
@@ -66,7 +66,7 @@ test.each([
 slow('a transaction sees its own writes, and commits exactly what it saw', async () => {
   const kind = fc.constantFrom('put', 'put', 'delete', 'read');
   const actions = fc.array(fc.tuple(kind, fc.nat(8), fc.nat(9), fc.integer({ min: 1, max: 4 })));
-  const property = fc.asyncProperty(actions, async (list) => {
+  const property = fc.property(actions, async (list) => {
     const world = new MachineWorld();
     const model = new Map(['1', '2', '5', '7'].map((key) => [key, 'old']));
     for (const [key, value] of model) world.put(key, value);
@@ -135,7 +135,7 @@ slow('a transaction outlives a compaction, unless something that it read has cha
     [(tx) => tx.range({ from: '1', to: '9' }, { limit: 2 }), '123'],
   ];
   const changes = fc.constantFrom('+1', '+2', '+4', '+5', '-1', '-3', '-5');
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.constantFrom(...reads),
     changes,
     fc.boolean(),

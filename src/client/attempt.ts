@@ -427,7 +427,7 @@ export class TransactionAttempt {
       return found === count;
     };
     try {
-      for (let at = 0; at < this.#seen.length; ) {
+      for (let at = 0; at < this.#seen.length;) {
         const next = this.#seen.slice(at, at === 0 ? 1 : at + CLERK_LIMITS.getManyKeysMax);
         if ((await Promise.all(next.map(isSame))).includes(false)) return null;
         at += next.length;

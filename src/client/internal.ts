@@ -33,7 +33,6 @@ export {
   runOutside,
   type Scope,
   scopesSince,
-  trackScopes,
 } from './coordination/scopes.ts';
 export { watchForDeadlock } from './coordination/self-waits.ts';
 export { ClerkCore } from './core.ts';

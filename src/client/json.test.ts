@@ -1,5 +1,5 @@
 import { runInNewContext } from 'node:vm';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test, vi } from 'vitest';
 import { jsonOf } from './json.ts';
 import { MachineWorld } from './testing/machine-world.ts';
@@ -38,12 +38,12 @@ test('a value that keeps its content is stored as JSON.stringify gives it', () =
   expect(jsonOf('it', value)).toBe(JSON.stringify(value));
 });
 
-test('a value fits exactly up to the limit', () => {
+test('a value fits exactly up to the limit', async () => {
   const part = fc.oneof(
     fc.jsonValue(),
     fc.uint8Array().map((bytes) => Buffer.from(bytes)),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(part), (value) => {
       const text = JSON.stringify(value);
       const bytes = Buffer.byteLength(text);

@@ -18,7 +18,7 @@ test.each<[Span, object, string]>([
 ])('next leads through %j with %j', async (whole, options, expected) => {
   const { world, clerk } = await filled();
   const pages: string[] = [];
-  for (let span: Span | null = whole; span !== null && pages.length < 9; ) {
+  for (let span: Span | null = whole; span !== null && pages.length < 9;) {
     const page: RangePage = await world.run(clerk.range(span, { limit: 2, ...options }));
     pages.push(page.entries.map(({ key }) => Buffer.from(key).toString()).join());
     span = page.next;

@@ -185,7 +185,7 @@ export class TransactionRetrier {
   }
 
   async #commit(txn: Txn, isOutdated: () => boolean): Promise<Written> {
-    for (const onNoSpace = this.#options[ON_NO_SPACE]; ; ) {
+    for (const onNoSpace = this.#options[ON_NO_SPACE]; ;) {
       this.#options[COMMITS_UNTIL]?.throwIfAborted();
       const commit = this.#requests.write(this.#what, txn, this.#options);
       this.#core.reservations.lastCommit = commit;
@@ -253,7 +253,7 @@ export class TransactionRetrier {
     );
     if (ends.length > 0) await this.#yieldTo(ends);
     if (isOutdated()) return null;
-    for (let moves = 0, replans = 0; moves <= CLERK_LIMITS.revisionMovesMax; ) {
+    for (let moves = 0, replans = 0; moves <= CLERK_LIMITS.revisionMovesMax;) {
       const txn = attempt.toTxn();
       const { answer } = await this.#commit(txn, isOutdated);
       const { succeeded, revision } = expectType(answer, 'txn', { what, repeatedSeq: null });

@@ -13,7 +13,7 @@ function countingStore(keys: string[]) {
   const positionOf = (bound: Uint8Array | null): number => {
     const text = bound === null ? '~' : Buffer.from(bound).toString();
     let low = 0;
-    for (let high = keys.length; low < high; ) {
+    for (let high = keys.length; low < high;) {
       const middle = (low + high) >> 1;
       if ((keys[middle] ?? '') < text) low = middle + 1;
       else high = middle;

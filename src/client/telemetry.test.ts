@@ -6,10 +6,10 @@ import {
   PeriodicExportingMetricReader,
 } from '@opentelemetry/sdk-metrics';
 import {
-  BasicTracerProvider,
   InMemorySpanExporter,
   SimpleSpanProcessor,
-} from '@opentelemetry/sdk-trace-base';
+  TracerProvider,
+} from '@opentelemetry/sdk-trace';
 import { expect, onTestFinished, test } from 'vitest';
 import { MachineWorld } from './testing/machine-world.ts';
 
@@ -41,8 +41,8 @@ test('providers that are registered late get spans and counters, without keys', 
   const spans = new InMemorySpanExporter();
   const exporter = new InMemoryMetricExporter(AggregationTemporality.CUMULATIVE);
   const reader = new PeriodicExportingMetricReader({ exporter });
-  const spanProcessors = [new SimpleSpanProcessor(spans)];
-  trace.setGlobalTracerProvider(new BasicTracerProvider({ spanProcessors }));
+  const spanProcessors = [new SimpleSpanProcessor({ exporter: spans })];
+  trace.setGlobalTracerProvider(new TracerProvider({ spanProcessors }));
   metrics.setGlobalMeterProvider(new MeterProvider({ readers: [reader] }));
   onTestFinished(async () => {
     trace.disable();

@@ -1,6 +1,5 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Operation } from '../api/index.ts';
-import { isWorkerd } from './on-fetch/workerd.ts';
 import type { Namespace } from './origin.ts';
 
 /* Tells the writes of a migration's function from those that the application makes meanwhile. */
@@ -22,8 +21,6 @@ export async function watchWrites(watcher: WriteWatcher, work: () => unknown): P
     return await storage.run(watcher, work);
   } finally {
     active.delete(watcher);
-    // The storage slows every promise on Node 20 and 22. A Cloudflare Worker lacks `disable`.
-    if (active.size === 0 && !isWorkerd()) storage.disable();
   }
 }
 

@@ -1,11 +1,14 @@
 import { setImmediate } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { ManualClock } from '../io/testing/manual-clock.ts';
-import { deferred } from '../lib/index.ts';
 import { Calls } from './calls.ts';
 
 test.each(['rescue', 'deadline', 'signal'])('a stopped call waits until its %s', async (end) => {
-  const [clock, rescue, abort] = [new ManualClock(), deferred<void>(), new AbortController()];
+  const [clock, rescue, abort] = [
+    new ManualClock(),
+    Promise.withResolvers<void>(),
+    new AbortController(),
+  ];
   const calls = new Calls(clock, () => '');
   const options = { timeoutMs: 1_000, signal: abort.signal };
   const rejection = calls

@@ -1,5 +1,4 @@
 import { type Clock, onAbort } from '../io/index.ts';
-import { deferred } from '../lib/index.ts';
 import { grouped } from '../options/index.ts';
 import { ReplicaError, type ReplicaErrorCode } from './error.ts';
 import { EMBED_DEFAULTS, EMBED_LIMITS } from './limits.ts';
@@ -50,7 +49,7 @@ export class Calls {
     const { timeoutMs = EMBED_DEFAULTS.timeoutMs, signal } = options;
     const refusal = this.#stop ?? (signal?.aborted ? cancelled(signal) : this.#overload(bytes));
     if (refusal !== null) throw errorOf({ method, isSent: false }, refusal);
-    const { promise, resolve } = deferred<unknown>();
+    const { promise, resolve } = Promise.withResolvers<unknown>();
     const end = (result: () => unknown): void => {
       if (!this.#pending.delete(call)) return;
       this.#bytes -= bytes;
@@ -93,7 +92,7 @@ export class Calls {
     const isStop = error instanceof ReplicaError && error.code === 'STOPPED';
     if (this.rescued === null || !isStop || options.signal?.aborted) throw error;
     const { timeoutMs = EMBED_DEFAULTS.timeoutMs, signal } = options;
-    const { promise, resolve } = deferred<void>();
+    const { promise, resolve } = Promise.withResolvers<void>();
     const restMs = Math.max(0, startMs + timeoutMs - this.#clock.nowMs());
     const timer = this.#clock.setTimer(restMs, resolve);
     const unwatch = signal && onAbort(signal, () => resolve());

@@ -1,6 +1,6 @@
 import type { MemberRecord } from '../api/index.ts';
 import { LogThrottle, sleep } from '../io/index.ts';
-import { DecodeError, type Deferred, deferred, EMPTY_BYTES, nullOn } from '../lib/index.ts';
+import { DecodeError, EMPTY_BYTES, nullOn } from '../lib/index.ts';
 import {
   type Awaited,
   type ChangeRules,
@@ -49,7 +49,7 @@ export class Membership {
   readonly #outcomes = new Map<bigint, Outcome>();
   /** Calls that remove this member itself. They succeed before it stops. */
   readonly #ownRemovals = new Set<Call>();
-  readonly #joined: Deferred<void> = deferred();
+  readonly #joined: PromiseWithResolvers<void> = Promise.withResolvers();
   #isMoving = false;
 
   constructor(parts: MembershipParts, listeners: Listeners) {

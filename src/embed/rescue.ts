@@ -1,6 +1,5 @@
 import { promisify } from 'node:util';
 import { silentLog } from '../io/index.ts';
-import { deferred } from '../lib/index.ts';
 import { baseOf, confOfVoters, type MemberCore, type RescueParts } from '../member/index.ts';
 import { type Replica, stateFile } from '../replica/index.ts';
 import { openWal, replaceWal } from '../wal/index.ts';
@@ -50,7 +49,7 @@ async function save(config: Config, directory: Directory, replica: Replica): Pro
   const hardState = { term: replica.term + Number(!isWhole), vote, commitIndex: index };
   await replaceWal(logPlace, { ...start, hardState, rejoinFloorTerm });
   if (entries.length === 0) return;
-  const { promise, resolve, reject } = deferred<void>();
+  const { promise, resolve, reject } = Promise.withResolvers<void>();
   const wal = await openWal({ ...logPlace, ...start, clock: config.io.clock, onFailure: reject });
   wal.append({ entries, hardState: null }, resolve);
   await promise.finally(() => wal.close());

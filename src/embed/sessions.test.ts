@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { systemClock as clock, systemRandom as random } from '../io/index.ts';
 import { sampled, slow } from '../io/testing/tiers.ts';
@@ -17,7 +17,7 @@ slow('commands run once and in order, however requests are lost, repeated or del
   const often = ['call', 'send', 'deliver', 'learn'] as const;
   const kinds = fc.constantFrom(...often, ...often, 'delayed', 'abort', 'restart', 'link');
   const schedules = fc.array(fc.tuple(kinds, fc.nat()), { minLength: 60, maxLength: 120 });
-  const property = fc.asyncProperty(schedules, async (schedule) => {
+  const property = fc.property(schedules, async (schedule) => {
     const list = new List();
     const [leader, local] = [new SessionMachine(list), new SessionMachine(new List())];
     const sent: Uint8Array[] = [];
@@ -75,9 +75,9 @@ slow('commands run once and in order, however requests are lost, repeated or del
   await fc.assert(property, { numRuns: sampled(100) });
 });
 
-test('JSON values and bytes come back as they were', () => {
+test('JSON values and bytes come back as they were', async () => {
   const json = fc.json({ maxDepth: 3 }).map((text) => JSON.parse(text));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(json, fc.uint8Array(), fc.constant(undefined)), (value) => {
       expect(decodeValue(encode(value))).toEqual(value);
     }),

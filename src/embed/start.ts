@@ -1,5 +1,4 @@
 import { LogThrottle, onAbort } from '../io/index.ts';
-import { deferred } from '../lib/index.ts';
 import { Closers, Shutdown, sharesAddress, watchFiles } from '../member/index.ts';
 import { openDirectory } from './directory.ts';
 import { reasonOf } from './error.ts';
@@ -124,7 +123,7 @@ async function waitForVote<M>(
   waiting: { config: Config; signal: AbortSignal | undefined; stopped: Promise<Error | null> },
 ): Promise<void> {
   const { config, signal, stopped } = waiting;
-  const { promise, reject } = deferred<never>();
+  const { promise, reject } = Promise.withResolvers<never>();
   const unwatch = signal && onAbort(signal, () => reject(signal.reason));
   const timer = config.io.clock.setTimer(5 * PATIENCE_MS, () => {
     const message = 'the start waits until this member has caught up and gets its vote';

@@ -1,5 +1,5 @@
 import { fileURLToPath } from 'node:url';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import protobuf from 'protobufjs';
 import { describe, expect, test } from 'vitest';
 import { EVENT, KEY_VALUE } from '../api/etcd/common.ts';
@@ -130,8 +130,8 @@ describe.each(TYPES.map((type) => [type.name, type] as const))('%s', (_name, typ
     expect(Object.fromEntries(own)).toEqual(Object.fromEntries(named));
   });
 
-  test('is read by protobufjs as it was written, and the other way round', () => {
-    fc.assert(
+  test('is read by protobufjs as it was written, and the other way round', async () => {
+    await fc.assert(
       fc.property(valuesOf(type), (value) => {
         const bytes = type.encode(value as Draft<unknown>);
         const read = theirs(type).decode(bytes);
@@ -146,8 +146,8 @@ describe.each(TYPES.map((type) => [type.name, type] as const))('%s', (_name, typ
   });
 });
 
-test('no bytes make the decoder throw anything but DecodeError', () => {
-  fc.assert(
+test('no bytes make the decoder throw anything but DecodeError', async () => {
+  await fc.assert(
     fc.property(fc.constantFrom(...TYPES), fc.uint8Array({ maxLength: 60 }), (type, bytes) => {
       try {
         type.decode(bytes);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { PUT_RESPONSE, RANGE_RESPONSE } from '../api/etcd/kv.ts';
 import { WATCH_RESPONSE } from '../api/etcd/watch.ts';
@@ -30,9 +30,9 @@ const keyValues = fc.record(
   { requiredKeys: ['key', 'value', 'createRevision', 'modRevision', 'version'] },
 );
 
-test('responses to Put and Range have the bytes that their tables give', () => {
+test('responses to Put and Range have the bytes that their tables give', async () => {
   const lists = fc.array(keyValues, { maxLength: 3 });
-  fc.assert(
+  await fc.assert(
     fc.property(headers, lists, fc.boolean(), number, (header, kvs, more, count) => {
       const put = { type: 'put', revision: 1, prevKv: kvs[0] ?? null } as const;
       expect(encodePutResponse(put, header)).toEqual(PUT_RESPONSE.encode(putResponse(put, header)));
@@ -43,8 +43,8 @@ test('responses to Put and Range have the bytes that their tables give', () => {
   );
 });
 
-test('the size of a key in a response is known without encoding it', () => {
-  fc.assert(
+test('the size of a key in a response is known without encoding it', async () => {
+  await fc.assert(
     fc.property(keyValues, (given) => {
       const kv = { ...given, key: Uint8Array.of(1, ...given.key) };
       const range = { type: 'range', revision: 1, kvs: [kv], more: false, count: 0 } as const;
@@ -54,7 +54,7 @@ test('the size of a key in a response is known without encoding it', () => {
   );
 });
 
-test('a response with events has the bytes that its table gives', () => {
+test('a response with events has the bytes that its table gives', async () => {
   const type = fc.constantFrom('put', 'delete');
   const lists = fc.array(fc.record({ type, kv: keyValues, prevKv: fc.option(keyValues) }), {
     maxLength: 3,
@@ -64,7 +64,7 @@ test('a response with events has the bytes that its table gives', () => {
     id: fc.maxSafeInteger(),
     fragment: fc.boolean(),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(lists, envelopes, fc.boolean(), (changes, { id, ...rest }, withPrevious) => {
       const events = changes.map(({ type, kv, prevKv }) => ({
         type: type === 'put' ? 0 : 1,

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { ManualClock } from '../io/testing/manual-clock.ts';
 import { RENEWAL_LIMITS, RenewalBatch, StreamLeases } from './shared-renewals.ts';
@@ -39,10 +39,10 @@ test('a timer that renews its lease after a third of its time may wait', () => {
   expect(gapsOf([9_000], { between: 0, after: 3_000 }, pauseMs)).toEqual([3_000 + pauseMs]);
 });
 
-test('a loop over leases waits once in a round, and costs each at most a twentieth', () => {
+test('a loop over leases waits once in a round, and costs each at most a twentieth', async () => {
   const ttls = fc.array(fc.constantFrom(3_000, 5_000, 20_000, 60_000), { maxLength: 70 });
   const pauses = fc.record({ between: fc.nat(1_000), after: fc.nat(20_000) });
-  fc.assert(
+  await fc.assert(
     fc.property(ttls, pauses, (all, pause) => {
       const [plain, waited] = [gapsOf(all, pause, 0), gapsOf(all, pause, pauseMs)];
       for (const [id, ttlMs] of all.entries()) {

@@ -48,7 +48,7 @@ export const SNAPSHOT = {
 async function* messagesOf(file: DatabaseFile, blobBytes: number): AsyncGenerator<Uint8Array> {
   const [hash, version] = [createHash('sha256'), ETCD_CLUSTER_VERSION];
   try {
-    for (let offset = 0; offset < file.bytes; ) {
+    for (let offset = 0; offset < file.bytes;) {
       const blob = await file.read({ offset, length: Math.min(blobBytes, file.bytes - offset) });
       hash.update(blob);
       offset += blob.length;

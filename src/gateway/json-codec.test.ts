@@ -1,5 +1,5 @@
 import { fileURLToPath } from 'node:url';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import protobuf from 'protobufjs';
 import { describe, expect, test } from 'vitest';
 import { sampled } from '../io/testing/tiers.ts';
@@ -85,8 +85,8 @@ function safe(isSigned: boolean): fc.Arbitrary<number> {
 }
 
 describe.each([...TYPES])('%s', (_name, type) => {
-  test('is the JSON that protobufjs makes of it, and is read back as it was', () => {
-    fc.assert(
+  test('is the JSON that protobufjs makes of it, and is read back as it was', async () => {
+    await fc.assert(
       fc.property(messageOf(type), (message) => {
         const bytes = type.encode(message as never);
         const proto = root.lookupType(type.name);
@@ -136,8 +136,8 @@ describe('reading', () => {
     expect(read('RangeRequest', { limit: '9223372036854775807' })).toEqual({ limit: most });
   });
 
-  test('takes every integer of 64 bits exactly without quotes, beside any text', () => {
-    fc.assert(
+  test('takes every integer of 64 bits exactly without quotes, beside any text', async () => {
+    await fc.assert(
       fc.property(
         fc.bigInt({ min: -(2n ** 63n), max: 2n ** 64n - 1n }),
         fc.string(),
@@ -184,9 +184,9 @@ describe('reading', () => {
     expect(() => read('TxnRequest', deep)).toThrow(new JsonError('messages nested too deep'));
   });
 
-  test('no text makes it throw anything but a JsonError', () => {
+  test('no text makes it throw anything but a JsonError', async () => {
     const names = fc.constantFrom(...TYPES.values());
-    fc.assert(
+    await fc.assert(
       fc.property(names, fc.oneof(fc.json(), fc.string()), (type, text) => {
         try {
           type.encode(fromJson(type, text) as never);
@@ -197,7 +197,7 @@ describe('reading', () => {
     );
   });
 
-  test('values of any kind in any field do not, either', () => {
+  test('values of any kind in any field do not, either', async () => {
     const someType = fc.constantFrom(...TYPES.values());
     const withFields = someType.chain((type) =>
       fc.record({
@@ -205,7 +205,7 @@ describe('reading', () => {
         json: fc.record(Object.fromEntries(type.fields.map(({ name }) => [name, fc.jsonValue()]))),
       }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(withFields, ({ type, json }) => {
         try {
           type.encode(fromJson(type, JSON.stringify(json)) as never);

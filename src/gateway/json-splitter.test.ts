@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { slow } from '../io/testing/tiers.ts';
 import { JsonSplitter } from './json-splitter.ts';
@@ -11,9 +11,9 @@ function split(splitter: JsonSplitter, bytes: Uint8Array | string): string[] {
   return texts;
 }
 
-slow('objects come out as they went in, wherever the bytes are cut', () => {
+slow('objects come out as they went in, wherever the bytes are cut', async () => {
   const objects = fc.array(fc.dictionary(fc.string(), fc.jsonValue()), { maxLength: 5 });
-  fc.assert(
+  await fc.assert(
     fc.property(objects, fc.integer({ min: 1, max: 9 }), (values, size) => {
       const bytes = Buffer.from(values.map((value) => JSON.stringify(value)).join('\n '));
       const splitter = new JsonSplitter();

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import * as kvMessages from '../api/etcd/kv.ts';
 import type { Draft } from '../lib/index.ts';
@@ -22,8 +22,8 @@ function txn(depth: number): fc.Arbitrary<Draft<kvMessages.TxnResponse>> {
   });
 }
 
-test('an answer in pieces is the same text as the whole one, wherever it is cut', () => {
-  fc.assert(
+test('an answer in pieces is the same text as the whole one, wherever it is cut', async () => {
+  await fc.assert(
     fc.property(txn(2), fc.integer({ min: 1, max: 500 }), (response, size) => {
       const encoded = TXN_RESPONSE.encode(response);
       const writer = new JsonWriter(TXN_RESPONSE, encoded.length);

@@ -73,7 +73,7 @@ function* bytesOf(type: Type, field: Field, json: Buffer): Work<Uint8Array> {
   const bytes = new Uint8Array(Math.ceil((json.length * 3) / 4));
   let length = 0;
   let digits = '';
-  for (let rest = json.subarray(1, -1); rest.length > 0; ) {
+  for (let rest = json.subarray(1, -1); rest.length > 0;) {
     const end = endOfPiece(rest);
     digits += parsed(`"${rest.toString('utf8', 0, end)}"`);
     rest = rest.subarray(end);

@@ -85,7 +85,7 @@ async function dial(): Promise<Socket> {
 async function exchange(bytes: Uint8Array): Promise<Buffer> {
   const socket = await dial();
   const received: Buffer[] = [];
-  socket.on('data', (chunk) => received.push(chunk));
+  socket.on('data', (chunk: Buffer) => received.push(chunk));
   const over = once(socket, 'close');
   socket.write(bytes);
   await over;

@@ -1,7 +1,6 @@
 import { gzipSync } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
 import { slow } from '../io/testing/tiers.ts';
-import { deferred } from '../lib/index.ts';
 import {
   GRPC_STATUS,
   type GrpcCall,
@@ -217,7 +216,7 @@ describe('methods', () => {
 
 describe('metadata', () => {
   async function seen(headers: [string, string][], look: (call: GrpcCall) => unknown) {
-    const found = deferred<unknown>();
+    const found = Promise.withResolvers<unknown>();
     const spy: GrpcMethod = unaryMethod(async (bytes, call) => {
       found.resolve(look(call));
       return bytes;

@@ -116,7 +116,7 @@ describe('gRPC framing', () => {
       });
       const out: string[] = [];
       try {
-        for (let at = 0; at < bytes.length; ) {
+        for (let at = 0; at < bytes.length;) {
           const size = cut(bytes.length - at);
           reader.push(bytes.subarray(at, at + size));
           at += size;

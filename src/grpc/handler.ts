@@ -38,9 +38,7 @@ export interface BidiHandler<Scope, Request> {
 }
 
 export type Handler<Scope, Request> =
-  | UnaryHandler<Scope, Request>
-  | ServerStreamHandler<Scope, Request>
-  | BidiHandler<Scope, Request>;
+  UnaryHandler<Scope, Request> | ServerStreamHandler<Scope, Request> | BidiHandler<Scope, Request>;
 
 export type StreamEvents = Pick<GrpcStreamHandlers, 'onDrain' | 'onClosed' | 'onStopping'>;
 

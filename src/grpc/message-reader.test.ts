@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { slow } from '../io/testing/tiers.ts';
 import { concatBytes } from '../lib/index.ts';
@@ -57,7 +57,7 @@ function codeOf(run: () => void): number | null {
 }
 
 describe('MessageReader', () => {
-  test('finds the messages, however the bytes are cut', () => {
+  test('finds the messages, however the bytes are cut', async () => {
     const messages = fc.array(fc.uint8Array({ maxLength: 40 }), { maxLength: 6 });
     const cuts = fc.array(fc.nat(15), { minLength: 1, maxLength: 60 });
     const check = fc.property(messages, cuts, (sent, sizes) => {
@@ -75,7 +75,7 @@ describe('MessageReader', () => {
       expect(received).toEqual(sent);
       expect(held.bytes).toBe(0);
     });
-    fc.assert(check, { numRuns: 500 });
+    await fc.assert(check, { numRuns: 500 });
   });
 
   test('a message at the limit passes, one byte more is RESOURCE_EXHAUSTED at its prefix', () => {

@@ -4,7 +4,6 @@ import { type AddressInfo, createServer, type Server, type Socket } from 'node:n
 import { afterEach, describe, expect, test } from 'vitest';
 import { silentLog } from '../io/index.ts';
 import { slow } from '../io/testing/tiers.ts';
-import { type Deferred, deferred } from '../lib/index.ts';
 import {
   createGrpcServer,
   GRPC_STATUS,
@@ -101,8 +100,8 @@ const mirror: GrpcMethod = {
 
 /** A bidirectional method whose stream and events the test holds. */
 function held(): { method: GrpcMethod; stream: Promise<GrpcStream>; closed: Promise<string[]> } {
-  const stream: Deferred<GrpcStream> = deferred();
-  const closed: Deferred<string[]> = deferred();
+  const stream: PromiseWithResolvers<GrpcStream> = Promise.withResolvers();
+  const closed: PromiseWithResolvers<string[]> = Promise.withResolvers();
   const events: string[] = [];
   const method: GrpcMethod = {
     type: 'bidi',
@@ -206,7 +205,7 @@ describe('a unary call', () => {
   });
 
   test('is DEADLINE_EXCEEDED when its timeout passes, and the method is aborted', async () => {
-    const aborted = deferred<string>();
+    const aborted = Promise.withResolvers<string>();
     const slow: GrpcMethod = unaryMethod(
       (request, call: GrpcCall) =>
         new Promise((resolve) => {
@@ -240,8 +239,8 @@ describe('a unary call', () => {
   });
 
   test('that the client cancels aborts the signal, and the late answer goes nowhere', async () => {
-    const begun = deferred<void>();
-    const late = deferred<Uint8Array>();
+    const begun = Promise.withResolvers<void>();
+    const late = Promise.withResolvers<Uint8Array>();
     const slow: GrpcMethod = unaryMethod((_request, call) => {
       call.signal.addEventListener('abort', () => late.resolve(bytesOf('late')));
       begun.resolve();
@@ -412,8 +411,8 @@ describe('a bidirectional stream', () => {
 
 describe('close', () => {
   test('lets calls in progress finish', async () => {
-    const release = deferred<Uint8Array>();
-    const begun = deferred<void>();
+    const release = Promise.withResolvers<Uint8Array>();
+    const begun = Promise.withResolvers<void>();
     const slow: GrpcMethod = unaryMethod(() => {
       begun.resolve();
       return release.promise;
@@ -464,7 +463,7 @@ slow('a quiet connection with an open call lives as long as it answers pings', a
   const c = client();
   const call = c.open('/t/Held');
   const own = await stream;
-  const pings = deferred<void>();
+  const pings = Promise.withResolvers<void>();
   let count = 0;
   c.session.on('ping', () => {
     if (++count === 3) pings.resolve();

@@ -1,6 +1,6 @@
 import { mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { realPath } from './index.ts';
 import { realTmpdir } from './testing/files.ts';
@@ -22,7 +22,7 @@ afterAll(() => rmSync(root, { recursive: true }));
 test('a real path is where the operating system goes, links and dots included', async () => {
   const name = fc.constantFrom('a', 'b', 'c', 'd', 'link', 'up', '.', '..', '');
   await fc.assert(
-    fc.asyncProperty(fc.array(name, { maxLength: 8 }), async (names) => {
+    fc.property(fc.array(name, { maxLength: 8 }), async (names) => {
       const path = [root, ...names].join('/');
       let expected: string;
       try {

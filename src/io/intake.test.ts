@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { Intake } from './intake.ts';
 import { ManualClock } from './testing/manual-clock.ts';
@@ -70,7 +70,7 @@ test('a closed source gets no more bytes, and leaves no timer', () => {
   expect([source.pieces, scene.clock.timers]).toEqual([[], 0]);
 });
 
-test('every byte arrives once and in order, even if a congestion never ends', () => {
+test('every byte arrives once and in order, even if a congestion never ends', async () => {
   const step = fc.record({
     at: fc.nat(2),
     size: fc.oneof(fc.integer({ min: 1, max: 900 }), fc.integer({ min: 1, max: 50_000 })),
@@ -93,7 +93,7 @@ test('every byte arrives once and in order, even if a congestion never ends', ()
       expect(source.isPaused).toBe(false);
     }
   });
-  fc.assert(holds);
+  await fc.assert(holds);
 });
 
 test('a turn after a new connection is short, so that the next one is accepted soon', () => {

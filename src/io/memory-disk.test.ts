@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { DiskError } from './disk.ts';
 import { type MemoryDisk, memoryDisk } from './memory-disk.ts';
@@ -32,7 +32,7 @@ describe('a disk in memory', () => {
 
   slow('zeros, other bytes and truncations give what they give in a plain array', async () => {
     const step = fc.tuple(fc.nat(40), fc.nat(20), fc.constantFrom(0, 1, 2, 'truncate'));
-    const property = fc.asyncProperty(fc.array(step), async (steps) => {
+    const property = fc.property(fc.array(step), async (steps) => {
       const { disk, file } = await withFile();
       const model = new Uint8Array(60);
       let size = 0;

@@ -421,7 +421,7 @@ function sectorChanges(path: string, inode: Inode): { seen: UnsyncedChange; chan
     }
     const sectors: { seen: UnsyncedChange; change: FileChange }[] = [];
     const end = change.offset + change.bytes.length;
-    for (let at = change.offset; at < end; ) {
+    for (let at = change.offset; at < end;) {
       const next = Math.min(end, (Math.floor(at / SECTOR_BYTES) + 1) * SECTOR_BYTES);
       const bytes = change.bytes.subarray(at - change.offset, next - change.offset);
       sectors.push({

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { Pacer, type Priority, type Work } from './pace.ts';
 import { ManualClock } from './testing/manual-clock.ts';
@@ -65,7 +65,7 @@ test('slices grow with the turns of a busy member, up to a limit', () => {
   expect(measure([{ priority: 'urgent' }], { otherMs: 400 }).longestMs).toBeLessThan(51);
 });
 
-test('any jobs together take the time of the highest one, and none starves', () => {
+test('any jobs together take the time of the highest one, and none starves', async () => {
   const job = fc.record({
     priority: fc.constantFrom(...PRIORITIES),
     stepMs: fc.constantFrom(0.05, 0.2, 0.5),
@@ -76,7 +76,7 @@ test('any jobs together take the time of the highest one, and none starves', () 
     expect(total).toBeLessThan(1.1 * measure([{ priority }], { otherMs: 2 }).total);
     expect(Math.min(...shares)).toBeGreaterThan(0.001);
   });
-  fc.assert(property, { numRuns: sampled(30) });
+  await fc.assert(property, { numRuns: sampled(30) });
 });
 
 test('jobs of one priority get equal time, however long their steps are', () => {

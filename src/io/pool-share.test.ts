@@ -1,11 +1,10 @@
 import { expect, test } from 'vitest';
-import { deferred } from '../lib/index.ts';
 import { ThreadShare } from './pool-share.ts';
 
 test('work beyond the share waits in order, also for work that fails', async () => {
   const share = new ThreadShare(2);
   const begun: number[] = [];
-  const ends = [0, 1, 2, 3].map(() => deferred<void>());
+  const ends = [0, 1, 2, 3].map(() => Promise.withResolvers<void>());
   const runs = ends.map(({ promise }, n) =>
     share.run(() => {
       begun.push(n);

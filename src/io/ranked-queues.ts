@@ -1,4 +1,4 @@
-import { deferred, firstOf } from '../lib/index.ts';
+import { firstOf } from '../lib/index.ts';
 import { onAbort } from './on-abort.ts';
 
 interface Waiter {
@@ -18,7 +18,7 @@ export class RankedQueues {
     task: () => Promise<void>,
   ): Promise<void> {
     const waiters = this.#byQueue.get(queue) ?? [];
-    const done = deferred<void>();
+    const done = Promise.withResolvers<void>();
     const own = { rank, done: done.promise };
     this.#byQueue.set(queue, waiters);
     waiters.push(own);
@@ -38,7 +38,7 @@ export class RankedQueues {
 }
 
 async function untilDone({ done }: Waiter, signal: AbortSignal): Promise<void> {
-  const aborted = deferred<void>();
+  const aborted = Promise.withResolvers<void>();
   const forget = onAbort(signal, aborted.resolve);
   await firstOf([done, aborted.promise]);
   forget();

@@ -288,10 +288,11 @@ async function lock(directory: string): Promise<DiskLock> {
  */
 function nativeLocks(path: string): NativeLocks {
   const name = 'fs-native-extensions';
-  const file = `${name}/prebuilds/${process.platform}-${process.arch}/${name}.node`;
+  const file = `prebuilds/${process.platform}-${process.arch}/${name}.node`;
   try {
     // Webpack warns about a direct call, also in applications that use only the client.
-    return Reflect.apply(createRequire, undefined, [import.meta.url])(file);
+    const load: NodeJS.Require = Reflect.apply(createRequire, undefined, [import.meta.url]);
+    return load(join(load.resolve(name), '..', file));
   } catch (cause) {
     const message = `${name} can't be loaded, so files can't be locked: ${lockAdvice(cause)}`;
     throw new DiskError('ENOSYS', path, { message, cause });

@@ -1,6 +1,5 @@
 import { createServer, Socket } from 'node:net';
 import { afterEach, expect, test, vi } from 'vitest';
-import { deferred } from '../lib/index.ts';
 import type { Connection } from './network.ts';
 import { systemNetwork } from './system-network.ts';
 import { connectPair, LOCAL, networkSuite, watch } from './testing/network-suite.ts';
@@ -24,7 +23,7 @@ test('the other side ending its half ends the connection', async () => {
 });
 
 test('a reset arrives at onClose', async () => {
-  const accepted = deferred<Connection>();
+  const accepted = Promise.withResolvers<Connection>();
   const listener = await systemNetwork.listen(LOCAL, accepted.resolve);
   cleanups.push(() => listener.close());
   const raw = new Socket().connect(listener.address.port, '127.0.0.1');

@@ -1,5 +1,4 @@
 import { Worker } from 'node:worker_threads';
-import { type Deferred, deferred } from '../lib/index.ts';
 
 /** The tasks keep few objects. V8 would let their garbage take tens of megabytes. */
 const YOUNG_MB_MAX = 6;
@@ -13,7 +12,7 @@ export class Thread<Task, Result> {
   readonly #keepsProcess: boolean;
   #isLoaded = false;
   #isOver = false;
-  #running: Deferred<Result> | null = null;
+  #running: PromiseWithResolvers<Result> | null = null;
 
   /** `keepsProcess`: the process does not exit by itself before `end`. */
   constructor(program: URL, { keepsProcess = false } = {}) {
@@ -29,7 +28,7 @@ export class Thread<Task, Result> {
       if (result === null) this.#loaded();
       else this.#running?.resolve(result);
     });
-    this.#worker.on('error', (error) => this.end(error));
+    this.#worker.on('error', (error: Error) => this.end(error));
     this.#worker.once('exit', (code) => this.end(new Error(`the thread exited with code ${code}`)));
   }
 
@@ -39,7 +38,7 @@ export class Thread<Task, Result> {
   }
 
   run(task: Task): Promise<Result> {
-    this.#running = deferred();
+    this.#running = Promise.withResolvers();
     this.#worker.postMessage(task);
     return this.#running.promise;
   }

@@ -1,10 +1,10 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test, vi } from 'vitest';
 import { ManualClock } from './testing/manual-clock.ts';
 import { abortable, backoffMs, repeatEvery, sleepOrThrow } from './wait.ts';
 
-test('a pause never shrinks, at most doubles, and stays within its bounds', () => {
-  fc.assert(
+test('a pause never shrinks, at most doubles, and stays within its bounds', async () => {
+  await fc.assert(
     fc.property(fc.nat(2_000), fc.nat(1_000), fc.nat(), (doublings, firstMs, maxMs) => {
       const [before, after] = [0, 1].map((more) => backoffMs(doublings + more, { firstMs, maxMs }));
       expect(after).toBeGreaterThanOrEqual(Number(before));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test, vi } from 'vitest';
 import type { Answer, KeyRange } from '../api/index.ts';
 import { slow } from '../io/testing/tiers.ts';
@@ -134,7 +134,7 @@ function pageOf(answer: Answer): unknown {
 }
 
 slow('counts equal a model across rollbacks, flushes, compactions and snapshots', async () => {
-  const property = fc.asyncProperty(fc.noShrink(fc.nat()), async (seed) => {
+  const property = fc.property(fc.noShrink(fc.nat()), async (seed) => {
     const prng = new Prng(seed);
     const world = new World(prng, await newEngine());
     for (let step = 0; step < 120; step++) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { type Command, decodeAnswer, encodeCommand, type Operation } from '../api/index.ts';
 import { sampled, slow } from '../io/testing/tiers.ts';
@@ -146,29 +146,32 @@ describe('garbage', () => {
     expect(hash()).toBe(before);
   });
 
-  slow('nothing that a door lets in makes apply throw, and it does the same everywhere', () => {
-    const valid = encodeCommand(inSession(txn([], [put('a', '1'), rangeOf('a')]), 1, 1));
-    const damaged = fc
-      .tuple(fc.nat(valid.length - 1), fc.nat(255), fc.nat(valid.length))
-      .map(([at, byte, length]) => valid.with(at, byte).slice(0, length));
-    const garbage = fc.array(fc.oneof(fc.uint8Array({ maxLength: 40 }), damaged), {
-      maxLength: 20,
-    });
-    fc.assert(
-      fc.property(garbage, (bytes) => {
-        const commands = bytes.filter((each) => !isClusterCommand(each));
-        const [one, other] = [newMachine(), newMachine()];
-        const batch = { index: 1, term: 1, timeMs: 5, commands, conf: null };
-        const answers = one.apply(batch);
-        expect(answers.length).toBe(commands.length);
-        for (const answer of answers) decodeAnswer(answer);
-        expect(other.apply(batch)).toEqual(answers);
-        expect(one.stateHash()).toBe(one.recomputeStateHash());
-        expect(other.stateHash()).toBe(one.stateHash());
-      }),
-      { numRuns: sampled(300) },
-    );
-  });
+  slow(
+    'nothing that a door lets in makes apply throw, and it does the same everywhere',
+    async () => {
+      const valid = encodeCommand(inSession(txn([], [put('a', '1'), rangeOf('a')]), 1, 1));
+      const damaged = fc
+        .tuple(fc.nat(valid.length - 1), fc.nat(255), fc.nat(valid.length))
+        .map(([at, byte, length]) => valid.with(at, byte).slice(0, length));
+      const garbage = fc.array(fc.oneof(fc.uint8Array({ maxLength: 40 }), damaged), {
+        maxLength: 20,
+      });
+      await fc.assert(
+        fc.property(garbage, (bytes) => {
+          const commands = bytes.filter((each) => !isClusterCommand(each));
+          const [one, other] = [newMachine(), newMachine()];
+          const batch = { index: 1, term: 1, timeMs: 5, commands, conf: null };
+          const answers = one.apply(batch);
+          expect(answers.length).toBe(commands.length);
+          for (const answer of answers) decodeAnswer(answer);
+          expect(other.apply(batch)).toEqual(answers);
+          expect(one.stateHash()).toBe(one.recomputeStateHash());
+          expect(other.stateHash()).toBe(one.stateHash());
+        }),
+        { numRuns: sampled(300) },
+      );
+    },
+  );
 
   test('transactions nested beyond every bound are refused', () => {
     let bytes = new Uint8Array(0);

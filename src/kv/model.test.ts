@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import {
   type Answer,
@@ -68,9 +68,9 @@ const REACHED = [
   ...['SESSION_WINDOW_FULL', 'repeated', 'resumed', 'taken back'],
 ];
 
-test('random batches: answers, reads of every revision and hashes are those of the model', () => {
+test('random batches: answers, reads of every revision and hashes are those of the model', async () => {
   const reached = new Map<string, number>();
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(batch(), { maxLength: 30, size: 'max' }), (batches) => {
       const kv = new Harness(LIMITS);
       const model = new Model(LIMITS);
@@ -211,7 +211,7 @@ function expectSameReads(machine: KvStateMachine, model: Model): void {
 function changesOf(machine: KvStateMachine, from: number): unknown {
   const range = { from: new Uint8Array(0), to: null };
   const events: unknown[] = [];
-  for (let next = Math.max(from, 1); next <= machine.revision; ) {
+  for (let next = Math.max(from, 1); next <= machine.revision;) {
     const request = { from: next, range, prevKv: true, changesMax: 1, bytesMax: 1_000 };
     const page = machine.changes(request);
     expect(page.next).toBeGreaterThan(next);

@@ -1,10 +1,10 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { PairHeap } from './pair-heap.ts';
 
-test('gives entries in order of deadline, and of id on a tie', () => {
+test('gives entries in order of deadline, and of id on a tie', async () => {
   const entry = fc.tuple(fc.nat(20), fc.nat(50));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(entry, { maxLength: 100 }), (entries) => {
       const heap = new PairHeap<number>();
       for (const [deadlineMs, id] of entries) heap.push(deadlineMs, id);

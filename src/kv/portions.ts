@@ -12,7 +12,7 @@ interface Portion {
 
 /** Reads a span in portions. The caller may change the table between two of them. */
 export function* portionsOf(tables: Tables, table: TableName, span: KeySpan): Generator<Portion> {
-  for (let from: Uint8Array | null = span.from; from !== null; ) {
+  for (let from: Uint8Array | null = span.from; from !== null;) {
     const rows: StoreEntry[] = [];
     let bytes = 0;
     let to: Uint8Array | null = null;

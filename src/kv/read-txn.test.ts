@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import {
   type Compare,
@@ -59,7 +59,7 @@ const arbReadTxn: fc.Memo<Txn> = fc.memo((depth) => {
   });
 });
 
-test('a transaction that reads is answered the same as a query and as an entry of the log', () => {
+test('a transaction that reads is answered the same as a query and as an entry of the log', async () => {
   const arbPuts = fc.array(fc.tuple(arbKey, arbKey), { maxLength: 6 });
   const check = fc.property(arbPuts, arbReadTxn(3), (puts, txn) => {
     const machine = new KvStateMachine({ store: memoryStore() });
@@ -70,7 +70,7 @@ test('a transaction that reads is answered the same as a query and as an entry o
     expect(machine.stateHash()).toBe(before);
     expect(decodeAnswer(asked)).toEqual(decodeAnswer(execute(txn)));
   });
-  fc.assert(check, { numRuns: sampled(200) });
+  await fc.assert(check, { numRuns: sampled(200) });
 });
 
 test('a transaction that changes something, however deep inside, is no query', () => {

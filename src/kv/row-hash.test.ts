@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { murmur128, RowSetHash } from './row-hash.ts';
 
@@ -36,8 +36,8 @@ describe('RowSetHash', () => {
     fc.uint8Array({ maxLength: 40 }),
   );
 
-  test('does not depend on the order in which rows came', () => {
-    fc.assert(
+  test('does not depend on the order in which rows came', async () => {
+    await fc.assert(
       fc.property(fc.array(row, { maxLength: 20 }), (rows) => {
         const forward = new RowSetHash();
         const backward = new RowSetHash();
@@ -48,8 +48,8 @@ describe('RowSetHash', () => {
     );
   });
 
-  test('is back where it was when a row is taken away again', () => {
-    fc.assert(
+  test('is back where it was when a row is taken away again', async () => {
+    await fc.assert(
       fc.property(row, row, (stays, goes) => {
         const hash = new RowSetHash();
         hash.add(...stays);
@@ -62,9 +62,9 @@ describe('RowSetHash', () => {
     );
   });
 
-  test('a row that is replaced is one taken away and another added', () => {
+  test('a row that is replaced is one taken away and another added', async () => {
     const both = fc.tuple(row, fc.uint8Array({ maxLength: 40 }));
-    fc.assert(
+    await fc.assert(
       fc.property(both, ([[table, key, was], value]) => {
         const replaced = new RowSetHash();
         replaced.add(table, key, was);

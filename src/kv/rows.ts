@@ -61,8 +61,7 @@ export function readChangeIdFrom(reader: ByteReader): ChangeId {
 
 /** A key's state at some time, with the change that produced it. */
 export type KeyState =
-  | { readonly type: 'absent' }
-  | { readonly type: 'live' | 'deleted'; readonly by: ChangeId };
+  { readonly type: 'absent' } | { readonly type: 'live' | 'deleted'; readonly by: ChangeId };
 
 export const ABSENT: KeyState = { type: 'absent' };
 

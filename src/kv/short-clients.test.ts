@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { decodeAnswer, type Operation } from '../api/index.ts';
 import { sampled } from '../io/testing/tiers.ts';
@@ -49,7 +49,7 @@ test('a list of more leases than fit into an answer is refused', () => {
   expect(codeOf(list())).toBe('TOO_LARGE');
 });
 
-test('indexed leases give the answers and the history of level 6, through restarts', () => {
+test('indexed leases give the answers and the history of level 6, through restarts', async () => {
   const lease = fc.constantFrom(1n, 2n, 3n, 4n, 2n ** 63n + 1n);
   const ttlMs = fc.constantFrom(2_000, 3_000, 5_000);
   const operation = fc.oneof(
@@ -83,7 +83,7 @@ test('indexed leases give the answers and the history of level 6, through restar
     });
     expect(ends[1]).toEqual(ends[0]);
   });
-  fc.assert(property, { numRuns: sampled(200) });
+  await fc.assert(property, { numRuns: sampled(200) });
 });
 
 test('an indexed lease asks for an entry before it ends, and leaves no row', () => {

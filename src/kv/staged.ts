@@ -126,7 +126,7 @@ export class StagedCommands {
   }
 
   *#remove(id: bigint, { stagedBytes }: Head, copy: Uint8Array | null): Work<void> {
-    for (let offset = 0; offset < stagedBytes; ) {
+    for (let offset = 0; offset < stagedBytes;) {
       const key = partKey(id, offset);
       const part = this.#row(key);
       copy?.set(part, offset);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
   type Compare,
@@ -104,7 +104,7 @@ test('no other step may write where a move does', () => {
   expect(validateOperation(txn([], [move('a/', 'b/'), move('a/', 'c/')]))).toBeNull();
 });
 
-test('a valid move writes only inside the range for which rights are checked', () => {
+test('a valid move writes only inside the range for which rights are checked', async () => {
   const bytes = fc
     .array(fc.constantFrom(0, 1, 255), { maxLength: 3 })
     .map((n) => Uint8Array.from(n));
@@ -114,7 +114,7 @@ test('a valid move writes only inside the range for which rights are checked', (
     stripBytes: fc.nat(3),
     to: bytes.filter((to) => to.length > 0),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(moves, fc.array(bytes, { minLength: 20 }), (fields, keys) => {
       const step: Move = { type: 'move', limit: 1, ...fields };
       fc.pre(validateOperation(txn([], [step])) === null);
@@ -135,39 +135,42 @@ test('moves and pages end at a mebibyte, so large values never block them', () =
   expect(kv.read(span('b', null), { countOnly: true })).toMatchObject({ count: 2 });
 });
 
-slow('random increments, moves and conditions agree with a model, also after restarts', () => {
-  const kind = fc.constantFrom('add', 'add', 'add', 'move', 'ask', 'ask', 'compact', 'restart');
-  const actions = fc.array(fc.tuple(kind, fc.nat(2), fc.nat(3)), { minLength: 30 });
-  const check = (list: readonly (readonly [string, number, number])[]): void => {
-    const kv = state();
-    const values = new Map<string, number>();
-    const changedAt = new Map<string, number>();
-    for (const [action, place, n] of list) {
-      const [from, to] = [`${place}/`, `${(place + 1) % 3}/`];
-      const { revision, compactRevision } = kv.machine;
-      const since = Math.max(1, revision - n);
-      if (action === 'add') {
-        kv.run(txn([], [increment(from + n, n - 2)]));
-        values.set(from + n, (values.get(from + n) ?? 0) + n - 2);
-        changedAt.set(from, revision + 1);
-      } else if (action === 'move') {
-        const free = [0, 1, 2, 3].filter((id) => values.has(from + id) && !values.has(to + id));
-        const answer = kv.run(txn([], [move(from, to, n + 1)]));
-        const kvs = free.slice(0, n + 1).map((id) => {
-          values.set(to + id, values.get(from + id) ?? 0).delete(from + id);
-          changedAt.set(from, revision + 1).set(to, revision + 1);
-          return kv.get(to + id);
-        });
-        expect(answer).toMatchObject({ results: [{ kvs }] });
-      } else if (action === 'ask') {
-        const succeeded = since >= Math.max(compactRevision, changedAt.get(from) ?? 0);
-        expect(kv.run(txn([unchanged(from, since)], []))).toMatchObject({ succeeded });
-      } else if (action === 'compact') kv.run({ type: 'compact', revision: since });
-      else kv.restart();
-    }
-    const kvs = [...values].sort().map(([key, value]) => ({ key, value: String(value) }));
-    expect(readable(kv.read(span('', null)))).toMatchObject({ kvs });
-    expect(kv.machine.stateHash()).toBe(kv.machine.recomputeStateHash());
-  };
-  fc.assert(fc.property(actions, check), { numRuns: sampled(40) });
-});
+slow(
+  'random increments, moves and conditions agree with a model, also after restarts',
+  async () => {
+    const kind = fc.constantFrom('add', 'add', 'add', 'move', 'ask', 'ask', 'compact', 'restart');
+    const actions = fc.array(fc.tuple(kind, fc.nat(2), fc.nat(3)), { minLength: 30 });
+    const check = (list: readonly (readonly [string, number, number])[]): void => {
+      const kv = state();
+      const values = new Map<string, number>();
+      const changedAt = new Map<string, number>();
+      for (const [action, place, n] of list) {
+        const [from, to] = [`${place}/`, `${(place + 1) % 3}/`];
+        const { revision, compactRevision } = kv.machine;
+        const since = Math.max(1, revision - n);
+        if (action === 'add') {
+          kv.run(txn([], [increment(from + n, n - 2)]));
+          values.set(from + n, (values.get(from + n) ?? 0) + n - 2);
+          changedAt.set(from, revision + 1);
+        } else if (action === 'move') {
+          const free = [0, 1, 2, 3].filter((id) => values.has(from + id) && !values.has(to + id));
+          const answer = kv.run(txn([], [move(from, to, n + 1)]));
+          const kvs = free.slice(0, n + 1).map((id) => {
+            values.set(to + id, values.get(from + id) ?? 0).delete(from + id);
+            changedAt.set(from, revision + 1).set(to, revision + 1);
+            return kv.get(to + id);
+          });
+          expect(answer).toMatchObject({ results: [{ kvs }] });
+        } else if (action === 'ask') {
+          const succeeded = since >= Math.max(compactRevision, changedAt.get(from) ?? 0);
+          expect(kv.run(txn([unchanged(from, since)], []))).toMatchObject({ succeeded });
+        } else if (action === 'compact') kv.run({ type: 'compact', revision: since });
+        else kv.restart();
+      }
+      const kvs = [...values].sort().map(([key, value]) => ({ key, value: String(value) }));
+      expect(readable(kv.read(span('', null)))).toMatchObject({ kvs });
+      expect(kv.machine.stateHash()).toBe(kv.machine.recomputeStateHash());
+    };
+    await fc.assert(fc.property(actions, check), { numRuns: sampled(40) });
+  },
+);

@@ -197,7 +197,7 @@ export class Tables {
   *#countStored({ from: first, to }: KeySpan): Work<number> {
     const { keysPerRow } = COUNT_LIMITS;
     const keysPerStep = keysPerRow * this.#pauses.rowsPerStep;
-    for (let from = first, count = 0; ; ) {
+    for (let from = first, count = 0; ;) {
       const bound = this.#store.split?.('keys', { from, to }, keysPerStep) ?? null;
       const part = this.#store.count('keys', { from, to: bound ?? to });
       count += part;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { ByteReader, ByteWriter, briefCopy, copyBytes, DecodeError } from './index.ts';
 
@@ -6,7 +6,7 @@ const CHECK = { numRuns: 500 };
 const U32_MAX = 2 ** 32 - 1;
 
 describe('ByteReader and ByteWriter', () => {
-  test('whatever was written is read again', () => {
+  test('whatever was written is read again', async () => {
     const rows = fc.record({
       u8: fc.nat(255),
       u32: fc.nat(U32_MAX),
@@ -34,7 +34,7 @@ describe('ByteReader and ByteWriter', () => {
       reader.end();
       expect(read).toEqual(all);
     });
-    fc.assert(check, CHECK);
+    await fc.assert(check, CHECK);
   });
 
   test('numbers around every power of two are varints of seven bits a byte', () => {
@@ -86,7 +86,7 @@ test('copyBytes copies short and long pieces to their place, and nothing beside 
   }
 });
 
-test('brief copies change neither with their source nor with each other', () => {
+test('brief copies change neither with their source nor with each other', async () => {
   const property = fc.property(fc.array(fc.nat(3_000), { maxLength: 40 }), (lengths) => {
     const sources = lengths.map((length, at) => new Uint8Array(length).fill(at + 1));
     const copies = sources.map(briefCopy);
@@ -94,5 +94,5 @@ test('brief copies change neither with their source nor with each other', () => 
     expect(copies.map(({ length }) => length)).toEqual(lengths);
     expect(copies.every((copy, at) => copy.every((byte) => byte === at + 1))).toBe(true);
   });
-  fc.assert(property, { ...CHECK, numRuns: 50 });
+  await fc.assert(property, { ...CHECK, numRuns: 50 });
 });

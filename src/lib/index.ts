@@ -21,7 +21,6 @@ export {
   isShared,
 } from './bytes.ts';
 export { recognizeCopies } from './copies.ts';
-export { type Deferred, deferred, firstOf, settled } from './deferred.ts';
 export { DURATION_MAX_MS, parseDurationMs } from './duration.ts';
 export { errorFields } from './error-fields.ts';
 export { IntMap } from './int-map.ts';
@@ -37,6 +36,7 @@ export type {
 } from './ordered-store.ts';
 export { plainAddress } from './plain-address.ts';
 export { Prng } from './prng.ts';
+export { firstOf, settled } from './promises.ts';
 export { ProtoReader, TooManyFieldsError } from './proto.ts';
 export * from './proto-table.ts';
 export { ProtoWriter } from './proto-writer.ts';

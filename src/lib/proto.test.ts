@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { slow } from '../io/testing/tiers.ts';
 import { DecodeError, hex, InvariantViolation, Prng, ProtoReader, ProtoWriter } from './index.ts';
@@ -32,7 +32,7 @@ describe('ProtoWriter', () => {
     expect(hex(inner)).toBe('1a03089601');
   });
 
-  slow("writes 64 bits as a varint: of a negative number, its two's complement", () => {
+  slow("writes 64 bits as a varint: of a negative number, its two's complement", async () => {
     const check = fc.property(fc.bigInt({ min: -(2n ** 63n), max: 2n ** 64n - 1n }), (value) => {
       const bytes = written((w) => w.uint64Always(1, value));
       const found = new ProtoReader(bytes, 0);
@@ -42,7 +42,7 @@ describe('ProtoWriter', () => {
       const bits = BigInt.asUintN(64, value).toString(2).length;
       expect(bytes).toHaveLength(1 + Math.ceil(bits / 7));
     });
-    fc.assert(check, CHECK);
+    await fc.assert(check, CHECK);
   });
 
   test('leaves defaults out, and writes them where Always is in the name', () => {
@@ -136,7 +136,7 @@ describe('ProtoWriter', () => {
 });
 
 describe('ProtoReader', () => {
-  test('reads every integer that the writer writes', () => {
+  test('reads every integer that the writer writes', async () => {
     const check = fc.property(fc.maxSafeNat(), (value) => {
       const read = new ProtoReader(
         written((w) => w.uintAlways(1, value)),
@@ -146,7 +146,7 @@ describe('ProtoReader', () => {
       expect(read.uint()).toBe(value);
       expect(read.next()).toBe(false);
     });
-    fc.assert(check, CHECK);
+    await fc.assert(check, CHECK);
   });
 
   test('reads 64 opaque bits exactly', () => {
@@ -264,7 +264,7 @@ describe('ProtoReader', () => {
   });
 });
 
-test('tolerantUint accepts exactly what an older version skips, and ends at the same byte', () => {
+test('tolerantUint accepts exactly what an older version skips, and ends at the same byte', async () => {
   const outcome = (bytes: Uint8Array, read: (reader: ProtoReader) => void): unknown => {
     const reader = new ProtoReader(bytes, 1);
     try {
@@ -278,7 +278,7 @@ test('tolerantUint accepts exactly what an older version skips, and ends at the 
   };
   const byte = fc.oneof(fc.nat(255), fc.constant(0xff), fc.constant(0x80));
   const field = fc.tuple(fc.nat(7), fc.array(byte, { maxLength: 14, size: 'max' }));
-  fc.assert(
+  await fc.assert(
     fc.property(field, ([wire, rest]) => {
       const bytes = Uint8Array.of(8 | wire, ...rest);
       expect(outcome(bytes, (reader) => reader.tolerantUint())).toBe(

@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises';
 import { expect, test, vi } from 'vitest';
 import { memoryDisk, silentLog, systemClock, systemRandom } from '../io/index.ts';
-import { deferred, EMPTY_BYTES } from '../lib/index.ts';
+import { EMPTY_BYTES } from '../lib/index.ts';
 import { HistoryError } from '../raft/index.ts';
 import { savedMachine, stateFile } from '../replica/index.ts';
 import { openWal, readFinding } from '../wal/index.ts';
@@ -23,7 +23,7 @@ test('a close that fails still waits until a finding is on the disk', async () =
   vi.spyOn(wal, 'append').mockImplementation(() => {
     throw new HistoryError('diverged', 'another history');
   });
-  const [asked, diskAnswers] = [deferred<void>(), deferred<void>()];
+  const [asked, diskAnswers] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
   const slowDisk = memoryDisk();
   await slowDisk.makeDirectory('/data/wal');
   const open = slowDisk.open.bind(slowDisk);

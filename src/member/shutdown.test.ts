@@ -2,12 +2,15 @@ import { setImmediate } from 'node:timers/promises';
 import { expect, test, vi } from 'vitest';
 import { silentLog } from '../io/index.ts';
 import { ManualClock } from '../io/testing/manual-clock.ts';
-import { deferred } from '../lib/index.ts';
 import { Closers } from './closers.ts';
 import { Shutdown } from './shutdown.ts';
 
 function open(lastCloser: () => Promise<void>) {
-  const [clock, closers, rescue] = [new ManualClock(), new Closers(), deferred<void>()];
+  const [clock, closers, rescue] = [
+    new ManualClock(),
+    new Closers(),
+    Promise.withResolvers<void>(),
+  ];
   const shutdown = new Shutdown(closers, { clock, log: silentLog });
   closers.add(lastCloser);
   shutdown.addWatch(Promise.resolve({ close: () => rescue.promise }));
@@ -46,7 +49,7 @@ test('peer links close although an earlier closer hangs', async () => {
 
 test('a requested stop closes the links if the disk hangs, and is no failure', async () => {
   const { clock, shutdown, rescue, reasonAfter } = open(async () => {});
-  const [links, written] = [{ close: vi.fn(async () => {}) }, deferred<void>()];
+  const [links, written] = [{ close: vi.fn(async () => {}) }, Promise.withResolvers<void>()];
   shutdown.addLinks(links);
   shutdown.addDiskCloser(() => written.promise);
   rescue.resolve();

@@ -1,5 +1,5 @@
 import type { Clock, Io, Log } from '../io/index.ts';
-import { asError, deferred } from '../lib/index.ts';
+import { asError } from '../lib/index.ts';
 import type { Closers } from './closers.ts';
 import type { FileWatch } from './rescue/file-watch.ts';
 
@@ -22,9 +22,9 @@ export class Shutdown {
   readonly #clock: Clock;
   readonly #log: Log;
   #links: Links | null = null;
-  readonly #failed = deferred<Error>();
-  readonly #rescued = deferred<void>();
-  readonly #stopped = deferred<Error | null>();
+  readonly #failed = Promise.withResolvers<Error>();
+  readonly #rescued = Promise.withResolvers<void>();
+  readonly #stopped = Promise.withResolvers<Error | null>();
   /** Resolves when a failure begins the closing. */
   readonly failed: Promise<Error> = this.#failed.promise;
   /** Resolves when the rescue has ended, or none is needed. */

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { ByteReader, ByteWriter, DecodeError, hex } from '../lib/index.ts';
 import {
@@ -65,8 +65,8 @@ const confState: fc.Arbitrary<ConfState> = fc.record({
 });
 
 describe('encoded values decode to themselves', () => {
-  test('entries, within the size that entryBytes foretells', () => {
-    fc.assert(
+  test('entries, within the size that entryBytes foretells', async () => {
+    await fc.assert(
       fc.property(entry, (value) => {
         const wire = encoded(encodeEntry, value);
         expect(decoded(decodeEntry, wire)).toEqual(value);
@@ -75,8 +75,8 @@ describe('encoded values decode to themselves', () => {
     );
   });
 
-  test('hard states and configurations', () => {
-    fc.assert(
+  test('hard states and configurations', async () => {
+    await fc.assert(
       fc.property(hardState, confState, (hard, conf) => {
         expect(decoded(decodeHardState, encoded(encodeHardState, hard))).toEqual(hard);
         expect(decoded(decodeConfState, encoded(encodeConfState, conf))).toEqual(conf);
@@ -155,8 +155,8 @@ describe('golden bytes: what older versions wrote stays readable', () => {
 });
 
 describe('bytes that follow no format are refused', () => {
-  test('any cut and any flipped bit gives a value or a DecodeError, never anything else', () => {
-    fc.assert(
+  test('any cut and any flipped bit gives a value or a DecodeError, never anything else', async () => {
+    await fc.assert(
       fc.property(entry, fc.nat(), fc.nat(7), (value, at, bit) => {
         const wire = encoded(encodeEntry, value);
         const place = at % wire.length;

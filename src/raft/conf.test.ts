@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { EMPTY_BYTES, InvariantViolation } from '../lib/index.ts';
 import { applyConfChange, ConfHistory, confProblem, isJoint, membersOf } from './conf.ts';
@@ -66,8 +66,8 @@ function quorumsCanMiss(a: ConfState, b: ConfState): boolean {
 }
 
 describe('any sequence of changes', () => {
-  test('keeps the configuration valid, and consecutive quorums meet (Raft §6, thesis §4.1)', () => {
-    fc.assert(
+  test('keeps the configuration valid, and consecutive quorums meet (Raft §6, thesis §4.1)', async () => {
+    await fc.assert(
       fc.property(fc.array(anyChange, { maxLength: 12 }), (changes) => {
         let current = THREE;
         for (const change of changes) {
@@ -81,8 +81,8 @@ describe('any sequence of changes', () => {
     );
   });
 
-  test('cut off anywhere, brings back exactly the configuration of that place', () => {
-    fc.assert(
+  test('cut off anywhere, brings back exactly the configuration of that place', async () => {
+    await fc.assert(
       fc.property(fc.array(anyChange, { maxLength: 12 }), fc.nat(14), (changes, cut) => {
         const history = new ConfHistory(0, THREE);
         const confs = [THREE];

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { EMPTY_BYTES } from '../lib/index.ts';
 import { entryBytes } from './codec.ts';
@@ -73,9 +73,9 @@ describe('places in the log', () => {
     expect(log.isUpToDate({ index: 99, term: 1 })).toBe(false);
   });
 
-  test('lastNotAfter is the last index ≤ index with term ≤ term, for any log', () => {
+  test('lastNotAfter is the last index ≤ index with term ≤ term, for any log', async () => {
     const steps = fc.array(fc.nat(2), { maxLength: 30 });
-    fc.assert(
+    await fc.assert(
       fc.property(steps, fc.nat(35), fc.nat(40), (increments, index, term) => {
         const terms = increments.map((_, i) =>
           increments.slice(0, i + 1).reduce((sum, each) => sum + each, 1),

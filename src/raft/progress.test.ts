@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { InflightWindow } from './inflight.ts';
 import { RAFT_LIMITS } from './options.ts';
@@ -151,12 +151,12 @@ describe('snapshot', () => {
 });
 
 describe('InflightWindow', () => {
-  test('holds what is sent and not acknowledged, for any order of events', () => {
+  test('holds what is sent and not acknowledged, for any order of events', async () => {
     const step = fc.oneof(
       fc.record({ send: fc.integer({ min: 1, max: 50 }) }),
       fc.record({ ack: fc.nat(60) }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step), (steps) => {
         const window = new InflightWindow({ appendsMax: 4, bytesMax: 120 });
         let naive: { lastIndex: number; bytes: number }[] = [];

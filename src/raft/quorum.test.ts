@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { majorityOf, quorumValue, voteResult } from './quorum.ts';
 import type { MemberId } from './types.ts';
@@ -22,9 +22,9 @@ function naiveQuorumValue(
 }
 
 describe('quorumValue', () => {
-  test('equals the definition for any voters, old and new', () => {
+  test('equals the definition for any voters, old and new', async () => {
     const values = fc.array(fc.tuple(fc.bigInt({ min: 1n, max: 9n }), fc.nat(20)));
-    fc.assert(
+    await fc.assert(
       fc.property(quorums, values, (conf, pairs) => {
         const of = new Map(pairs);
         const expected = naiveQuorumValue([conf.voters, conf.outgoingVoters], of);
@@ -60,9 +60,9 @@ describe('quorumValue', () => {
 });
 
 describe('voteResult', () => {
-  test('is won or lost exactly when the open votes cannot change it', () => {
+  test('is won or lost exactly when the open votes cannot change it', async () => {
     const votes = fc.array(fc.tuple(fc.bigInt({ min: 1n, max: 9n }), fc.boolean()));
-    fc.assert(
+    await fc.assert(
       fc.property(quorums, votes, (conf, pairs) => {
         const of = new Map(pairs);
         const winsWith = (open: boolean) =>
@@ -75,8 +75,8 @@ describe('voteResult', () => {
     );
   });
 
-  test('two quorums of one configuration always meet', () => {
-    fc.assert(
+  test('two quorums of one configuration always meet', async () => {
+    await fc.assert(
       fc.property(
         ids.filter((list) => list.length > 0),
         fc.func(fc.boolean()),

@@ -1,7 +1,6 @@
 import type { ServerResponse } from 'node:http';
 import { Socket } from 'node:net';
 import type { Clerk, ValueAs } from '../client/index.ts';
-import { deferred } from '../lib/index.ts';
 import { contextOf, type RecipeContext, unknownInternals } from '../work/index.ts';
 import type { AnyFormat } from './any-format.ts';
 import { type HttpHandler, respondWith } from './http-handler.ts';
@@ -141,8 +140,8 @@ class HeldReply {
   readonly #reply: Reply;
   readonly #buffer: ResponseBuffer;
   readonly #restores: readonly (() => void)[];
-  readonly #sent = deferred<Sent>();
-  readonly #released = deferred<void>();
+  readonly #sent = Promise.withResolvers<Sent>();
+  readonly #released = Promise.withResolvers<void>();
 
   constructor(request: object, reply: Reply) {
     const raw = reply.raw as ServerResponse;

@@ -1,7 +1,7 @@
 import { KvError } from '../api/index.ts';
 import { internalsOf, type LeasedKey, traitsOf } from '../client/internal.ts';
 import { setApplicationTimer } from '../io/index.ts';
-import { assert, type Deferred, deferred, unreachable } from '../lib/index.ts';
+import { assert, unreachable } from '../lib/index.ts';
 import {
   check,
   grouped,
@@ -153,7 +153,7 @@ async function handleAndCommit<R extends HttpRequest>(
   task: Task,
   { request, earlier, handle, isRepeatable }: Exchange<R>,
 ): Promise<HttpResponse> {
-  let handled: Deferred<Handled> | undefined;
+  let handled: PromiseWithResolvers<Handled> | undefined;
   let hasWrites = false;
   const options = { needsLocks: () => hasWrites };
   signal.addEventListener('abort', () => handled?.reject(signal.reason));
@@ -170,7 +170,7 @@ async function handleAndCommit<R extends HttpRequest>(
         run: (runOf(request)?.run ?? 0) + 1,
       };
       Object.defineProperty(request, RUN, { value: run, configurable: true });
-      handled = deferred();
+      handled = Promise.withResolvers();
       handle(run).then(handled.resolve, handled.reject);
       const response = await handled.promise;
       if (response.hasThrown || response.status >= 400) throw ROLLBACK;

@@ -2,7 +2,6 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { untilKeys } from '../../test/recipes/store.ts';
 import { KvError } from '../api/index.ts';
 import { holderOf, LeasedKey } from '../client/internal.ts';
-import { deferred } from '../lib/index.ts';
 import { type Held, once, semaphore, withLock } from './index.ts';
 import { addToWindow } from './rate-windows.ts';
 import { SessionCopies } from './session-copies.ts';
@@ -77,7 +76,11 @@ test('a lock whose key was deleted before its late answer is taken again', async
 });
 
 test('a waiter that wakes its successor does not put its deleted key again', async () => {
-  const [clerk, released, done] = [newClerk(), deferred<void>(), deferred<void>()];
+  const [clerk, released, done] = [
+    newClerk(),
+    Promise.withResolvers<void>(),
+    Promise.withResolvers<void>(),
+  ];
   const works = [
     () => released.promise,
     () => done.promise,

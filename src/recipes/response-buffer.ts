@@ -1,7 +1,6 @@
 import type { ServerResponse } from 'node:http';
 import { Socket } from 'node:net';
 import { nextTick, systemClock } from '../io/index.ts';
-import { deferred } from '../lib/index.ts';
 import { RECIPE_LIMITS } from '../work/index.ts';
 import type { Handled, HttpHeaders, HttpResponse } from './http-response.ts';
 import { overlay } from './overlay.ts';
@@ -31,7 +30,7 @@ function setHeaders(response: ServerResponse, headers: HttpHeaders): void {
 export class ResponseBuffer {
   readonly #response: ServerResponse;
   readonly #restore: () => void;
-  readonly #ended = deferred<Handled>();
+  readonly #ended = Promise.withResolvers<Handled>();
   /** Listeners for `finish` before the handler began. */
   readonly #earlierListeners: number;
   /** Ends the disguise of a closed connection; null while the client is connected. */

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, onTestFinished, test } from 'vitest';
 import { slow } from '../io/testing/tiers.ts';
 import { sized } from '../io/testing/variables.ts';
@@ -11,7 +11,7 @@ function open(size: number, seed: number): Group {
   return group;
 }
 
-slow('only the leader reports hung disks, and only if they make a write time out', () => {
+slow('only the leader reports hung disks, and only if they make a write time out', async () => {
   const cases = fc.record({ size: fc.constantFrom(2, 3, 5), hung: fc.nat(4), seed: fc.nat() });
   const property = fc.property(cases, ({ size, hung, seed }) => {
     const group = open(size, seed);
@@ -32,7 +32,7 @@ slow('only the leader reports hung disks, and only if they make a write time out
     group.clock.advance(4_300);
     expect(reporters()).toEqual([]);
   });
-  fc.assert(property, { numRuns: sized({ quick: 12, wide: 200 }) });
+  await fc.assert(property, { numRuns: sized({ quick: 12, wide: 200 }) });
 });
 
 test('a pause of the process is no stall', () => {
@@ -47,7 +47,7 @@ test('a pause of the process is no stall', () => {
   alone.wal.resume();
 });
 
-slow('disks that commit late and in bursts cause one steady report', () => {
+slow('disks that commit late and in bursts cause one steady report', async () => {
   const property = fc.property(fc.integer({ min: 22, max: 60 }), (period) => {
     const group = open(3, 1);
     const leader = group.leader();
@@ -63,7 +63,7 @@ slow('disks that commit late and in bursts cause one steady report', () => {
     }
     for (const { wal } of group.members) wal.resume();
   });
-  fc.assert(property, { numRuns: sized({ quick: 4, wide: 40 }) });
+  await fc.assert(property, { numRuns: sized({ quick: 4, wide: 40 }) });
 });
 
 test.each([

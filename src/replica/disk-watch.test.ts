@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { sampled, slow, some } from '../io/testing/tiers.ts';
 import { sized } from '../io/testing/variables.ts';
@@ -15,7 +15,7 @@ function open(options: ConstructorParameters<typeof Group>[0]) {
   return { group, leader: group.leader(), reporters };
 }
 
-slow('exactly the members whose log hangs report their disk, in any role', () => {
+slow('exactly the members whose log hangs report their disk, in any role', async () => {
   const cases = fc.record({ places: fc.subarray([0, 1, 2, 3, 4]), seed: fc.nat() });
   const property = fc.property(cases, ({ places, seed }) => {
     const { group, leader, reporters } = open({ size: 5, seed });
@@ -31,7 +31,7 @@ slow('exactly the members whose log hangs report their disk, in any role', () =>
     group.clock.advance(4_300);
     expect(reporters()).toEqual([]);
   });
-  fc.assert(property, { numRuns: sampled(sized({ quick: 12, wide: 200 })) });
+  await fc.assert(property, { numRuns: sampled(sized({ quick: 12, wide: 200 })) });
 });
 
 const FLUSHES = [

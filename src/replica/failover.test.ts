@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { sampled, slow } from '../io/testing/tiers.ts';
 import { Group } from './testing/group.ts';
@@ -12,7 +12,7 @@ const survivors = fc.oneof(
   fc.tuple(survivor, survivor, survivor, survivor),
 );
 
-slow('survivors that lose their links to the leader elect one before any timeout', () => {
+slow('survivors that lose their links to the leader elect one before any timeout', async () => {
   const property = fc.property(fc.nat(), survivors, (seed, plans) => {
     const group = new Group({ size: plans.length + 1, seed });
     group.commit('everywhere', plans.length + 1);
@@ -32,7 +32,7 @@ slow('survivors that lose their links to the leader elect one before any timeout
     group.close();
     expect(group.clock.nowMs() - diedMs).toBeLessThan(TIMEOUT_MS);
   });
-  fc.assert(property, { numRuns: sampled(200) });
+  await fc.assert(property, { numRuns: sampled(200) });
 });
 
 test('a false alarm at one follower deposes nobody', () => {

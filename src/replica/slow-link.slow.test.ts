@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, onTestFinished, test } from 'vitest';
 import { sized } from '../io/testing/variables.ts';
 import { converge, lagging, narrowLink } from './testing/catch-up.ts';
@@ -26,7 +26,7 @@ test('a transfer may wait behind the chunks of a failed one', () => {
   expect(converge(group, 300_000)).toBe(true);
 });
 
-test('a loss on a slow link costs a few windows, however long the snapshot is', () => {
+test('a loss on a slow link costs a few windows, however long the snapshot is', async () => {
   const link = fc.record({
     chunkMs: fc.oneof(fc.integer({ min: 10, max: 500 }), fc.integer({ min: 500, max: 2_500 })),
     lostFrom: fc.nat(30),
@@ -45,5 +45,5 @@ test('a loss on a slow link costs a few windows, however long the snapshot is', 
     expect(chunks).toBeGreaterThan(8 * WINDOW);
     expect(sent.length - chunks).toBeLessThanOrEqual(6 * WINDOW);
   });
-  fc.assert(property, { numRuns: sized({ quick: 4, wide: 40 }), endOnFailure: true });
+  await fc.assert(property, { numRuns: sized({ quick: 4, wide: 40 }), endOnFailure: true });
 });

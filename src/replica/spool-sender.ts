@@ -81,7 +81,7 @@ export class SpoolSender {
     }
     const spool = this.#spool;
     if (spool.unwrittenBytes > limits.bytesMax) return this.giveUp('the disk is too slow', index);
-    for (let after = Math.max(neededIndex, raft.firstIndex - 1); after < index; ) {
+    for (let after = Math.max(neededIndex, raft.firstIndex - 1); after < index;) {
       const run = raft.entriesAfter({ after, to: index });
       spool.add(run);
       after += run.entries.length;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { ManualClock } from '../io/testing/manual-clock.ts';
 import { Ticker } from './ticker.ts';
@@ -55,9 +55,9 @@ test('a stopped ticker cannot be woken', () => {
   expect(seen.ticks).toBe(1);
 });
 
-test('the count of ticks follows the clock, however sleeps and events mix', () => {
+test('the count of ticks follows the clock, however sleeps and events mix', async () => {
   const events = fc.array(fc.tuple(fc.nat(700), fc.constantFrom('catchUp', 'wake')));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(100), events, (quietTicks, steps) => {
       const { clock, ticker, seen } = started(quietTicks);
       for (const [ms, event] of steps) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { bytesKey, Prng } from '../lib/index.ts';
 import {
@@ -109,7 +109,7 @@ describe('on LMDB', () => {
 describe('a durable store', () => {
   test('after a crash is what it was when the last finished flush began', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(action(), { minLength: 1, maxLength: 60 }), async (actions) => {
+      fc.property(fc.array(action(), { minLength: 1, maxLength: 60 }), async (actions) => {
         const disk = memoryEngines();
         await (await disk.open('/s', { create: true })).close();
         let run = await startedOn(disk);

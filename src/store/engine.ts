@@ -1,4 +1,4 @@
-import { assert, type Deferred, deferred, utf8Bytes, utf8String } from '../lib/index.ts';
+import { assert, utf8Bytes, utf8String } from '../lib/index.ts';
 import { ANNEX_START, CATALOG, type SlotChange } from './annex.ts';
 import { corruptState, StoreError, storeError, versionError } from './error.ts';
 import { TABLE_NAME_BYTES_MAX, TABLES_MAX } from './limits.ts';
@@ -77,7 +77,7 @@ class StoredEngine implements Engine {
   /** One item for each `hold` that is not released. */
   readonly #held: StoredView[] = [];
   /** A commit under way, settled when its `done` has been called. */
-  #busy: Deferred<void> | null = null;
+  #busy: PromiseWithResolvers<void> | null = null;
   /** The first disk error. No commit runs after it. */
   #failure: StoreError | null = null;
   #closing: Promise<void> | null = null;
@@ -219,7 +219,7 @@ class StoredEngine implements Engine {
 
   /** Must be the first commit of a new engine. */
   async writeFormat(): Promise<void> {
-    const written = deferred<void>();
+    const written = Promise.withResolvers<void>();
     const row = new RowPacker().pack(CATALOG, FORMAT_KEY, Uint8Array.of(FORMAT));
     this.#commit([row], (error) => (error === null ? written.resolve() : written.reject(error)));
     await written.promise;
@@ -243,7 +243,7 @@ class StoredEngine implements Engine {
   }
 
   #commit(rows: Iterable<RawChange>, done: Done, options?: CommitOptions): void {
-    const busy = deferred<void>();
+    const busy = Promise.withResolvers<void>();
     this.#busy = busy;
     const finish = (error: StoreError | null): void => {
       if (error !== null && error.code !== 'FULL') this.#failure = error;

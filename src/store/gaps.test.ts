@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test, vi } from 'vitest';
 import { sampled, slow } from '../io/testing/tiers.ts';
 import { Layer } from './buffer/layer.ts';
@@ -57,7 +57,7 @@ test('a remembered gap never hides a row', async () => {
   const kind = fc.constantFrom('put', 'clear', 'read', 'read', 'reverse');
   const actions = fc.array(fc.tuple(kind, fc.nat(120), fc.nat(120)), { minLength: 40 });
   await fc.assert(
-    fc.asyncProperty(actions, async (list) => {
+    fc.property(actions, async (list) => {
       const store = await filled(200);
       const model = new Set(Array(200).keys());
       for (const [action, from, length] of list) {

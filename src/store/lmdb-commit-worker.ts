@@ -1,5 +1,5 @@
 import { parentPort } from 'node:worker_threads';
-import { ByteReader, deferred } from '../lib/index.ts';
+import { ByteReader } from '../lib/index.ts';
 import type { CommitOutcome, CommitTask } from './lmdb-large-commit.ts';
 import { loadLmdb } from './lmdb-package.ts';
 
@@ -7,7 +7,7 @@ import { loadLmdb } from './lmdb-package.ts';
 
 const { open, ABORT } = await loadLmdb();
 /** The transaction stays open until this resolves. */
-const verdict = deferred<unknown>();
+const verdict = Promise.withResolvers<unknown>();
 let lmdb: ReturnType<typeof open> | null = null;
 let ended: unknown = null;
 

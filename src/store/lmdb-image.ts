@@ -115,7 +115,7 @@ class LmdbTarget implements ImageTarget {
 
   /** Syncs in small steps, to keep the final sync short and avoid blocking the log. */
   async write(bytes: Uint8Array): Promise<void> {
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const { bytesWritten } = await this.#file.write(bytes, at, null, this.#written);
       at += bytesWritten;
       this.#written += bytesWritten;

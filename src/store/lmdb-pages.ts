@@ -127,7 +127,7 @@ export class PageTreeView implements RawView {
 
   /** Descends to the leaf that would hold `from`, or to the first leaf if it is null. */
   #descend(places: PageCursor[], root: number, from: Uint8Array | null): void {
-    for (let number = root; ; ) {
+    for (let number = root; ;) {
       if (places.length === DEPTH_MAX) throw corruptState('its tree has a cycle', this.#path);
       const found = this.#page(number);
       const { page } = found;

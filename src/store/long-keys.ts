@@ -144,7 +144,7 @@ export class LinkChanges {
   /** Call for a new long key, whose bytes must not change before `finish` ends. */
   add(table: number, key: Uint8Array): void {
     let node = rootOf(table);
-    for (let at = 0; key.length - at > node.segmentBytes; ) {
+    for (let at = 0; key.length - at > node.segmentBytes;) {
       const edit = this.#edit(linkIn(node, key.subarray(at)));
       at += node.segmentBytes;
       const old = edit.link;
@@ -166,7 +166,7 @@ export class LinkChanges {
   /** Call for a long key that existed. @throws StoreError `CORRUPT`. */
   remove(table: number, key: Uint8Array): void {
     let node = rootOf(table);
-    for (let at = 0; key.length - at > node.segmentBytes; ) {
+    for (let at = 0; key.length - at > node.segmentBytes;) {
       const edit = this.#edit(linkIn(node, key.subarray(at)));
       if (edit.link === null) throw this.#slots.damage('a part of a long key is missing');
       at += node.segmentBytes + edit.link.stem.length;

@@ -1,4 +1,4 @@
-import { assert, compareBytes, type Deferred, deferred } from '../lib/index.ts';
+import { assert, compareBytes } from '../lib/index.ts';
 import { StoreError } from './error.ts';
 import { MOVE_FREE_BYTES_MIN, MOVE_ROW_BYTES, MOVE_SLICE_BYTES } from './limits.ts';
 import type { RawChange, RawImage, RawStore, RawView } from './raw-store.ts';
@@ -24,7 +24,7 @@ interface StoreFile {
   readonly raw: RawStore;
   views: number;
   /** Set after a move; resolves when the last view is released. */
-  unused: Deferred<void> | null;
+  unused: PromiseWithResolvers<void> | null;
 }
 
 /** A raw store whose file can be replaced by a compact copy. */
@@ -68,7 +68,7 @@ export class MovableStore implements Omit<RawStore, 'discard'> {
     options?: CommitOptions,
   ): void {
     const before = this.#idle;
-    const ended = deferred<void>();
+    const ended = Promise.withResolvers<void>();
     this.#idle = ended.promise;
     const finish = (error: unknown): void => {
       ended.resolve();
@@ -271,7 +271,7 @@ function counted(file: StoreFile, view: RawView): RawView {
 
 /** Removes a former file after its last view, so that running backups and transfers can finish. */
 async function retire(file: StoreFile, removal: Removal): Promise<void> {
-  file.unused = deferred<void>();
+  file.unused = Promise.withResolvers<void>();
   if (file.views > 0) await file.unused.promise;
   await file.raw.discard(removal);
 }

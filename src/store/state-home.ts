@@ -1,5 +1,5 @@
 import type { Disk, DiskLock, Log, NeededFile, Pace } from '../io/index.ts';
-import { assert, deferred } from '../lib/index.ts';
+import { assert } from '../lib/index.ts';
 import { currentPath, readCurrent, removeCurrent, writeCurrent } from './current-file.ts';
 import { refuseDamaged, removeDamage, writeDamage } from './damage-file.ts';
 import { durableStore } from './durable-store.ts';
@@ -416,7 +416,7 @@ class GenerationHome implements StateHome {
 
   /** Resolves when the file is unlinked. Freeing gigabytes takes longer, and continues. */
   #free(path: string, remove: (gently: Gently) => Promise<void>): Promise<void> {
-    const unlinked = deferred<void>();
+    const unlinked = Promise.withResolvers<void>();
     const gently = { isGentle: this.#isGentle, onUnlinked: () => unlinked.resolve() };
     const freed = remove(gently).catch((error: unknown) => {
       const said = 'the former state could not be removed; the next start tries again';

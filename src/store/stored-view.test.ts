@@ -1,7 +1,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { crc32 } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, onTestFinished, test } from 'vitest';
 import { checksumOf } from '../io/index.ts';
 import { slow } from '../io/testing/tiers.ts';
@@ -23,7 +23,7 @@ slow('rows that were read from blocks stay as they are, in any order of reads', 
   expect(await settled((done) => engine.commit(changes, done))).toBeUndefined();
   const textOf = (value: Uint8Array | null) => value && hex(value);
   const expected = (n: number) => (n < ROWS ? hex(valueFor(n)) : null);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(fc.nat(255), fc.nat(2), fc.boolean())), (runs) => {
       const kept: [number, Uint8Array | null][] = [];
       for (const [first, more, isBrief] of runs) {
@@ -72,7 +72,7 @@ test('each view reads its own blocks, also where groups and tables share a place
     views.push(state < 2 ? engine.view() : engine);
   }
   const read = fc.tuple(fc.nat(2), fc.constantFrom('a', 'b'), fc.nat(keys.length - 1));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(read), (reads) => {
       const found = reads.map(([state, table, at]) => views[state]?.get(table, keyAt(at)));
       expect(found).toEqual(reads.map((each) => rowOf(...each)));
@@ -96,7 +96,7 @@ slow('a count is exact after any split, also if a commit came between', async ()
   await toggle('a', [...Array(2_000).keys()]);
   await toggle('b', [0, 700, 1_400]);
   const drawn = fc.tuple(fc.nat(2_000), fc.nat(2_100), fc.integer({ min: 1, max: 1_200 }));
-  const check = fc.asyncProperty(drawn, async ([first, end, rows]) => {
+  const check = fc.property(drawn, async ([first, end, rows]) => {
     const [from, to] = [keyAt(first), keyAt(end)];
     const bound = engine.split('a', { from, to }, rows) ?? to;
     if (first % 10 === 0) await toggle('a', [first]);

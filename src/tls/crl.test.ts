@@ -9,7 +9,7 @@ import {
   GeneralName,
   id_ce_certificateIssuer,
 } from '@peculiar/asn1-x509';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, describe, expect, onTestFinished, test } from 'vitest';
 import { sampled, slow } from '../io/testing/tiers.ts';
 import { integerBytes, nameOf, pemOf } from './certificate.ts';
@@ -217,7 +217,7 @@ test('damaged bytes yield serial numbers or a RangeError', async () => {
   const der = new Uint8Array(derOf(two));
   const places = fc.array(fc.tuple(fc.nat(der.length - 1), fc.nat(255)), { maxLength: 4 });
   await fc.assert(
-    fc.asyncProperty(places, async (damage) => {
+    fc.property(places, async (damage) => {
       const bytes = der.slice();
       for (const [at, value] of damage) bytes[at] = value;
       try {

@@ -48,7 +48,7 @@ export function valueAt(bytes: Buffer, start: number, limit = bytes.length, dept
 /** The values in a sequence. @throws RangeError if it is missing, of another type, or cut off. */
 export function* itemsOf(bytes: Buffer, sequence: DerValue | undefined): Generator<DerValue> {
   if (sequence?.tag !== TAG.sequence) throw new RangeError('a sequence is missing');
-  for (let at = sequence.contentStart; at < sequence.contentEnd; ) {
+  for (let at = sequence.contentStart; at < sequence.contentEnd;) {
     const item = valueAt(bytes, at, sequence.contentEnd);
     yield item;
     at = item.end;

@@ -5,7 +5,6 @@ import { systemClock } from '../io/clock.ts';
 import type { Connection, Listener, Network } from '../io/network.ts';
 import { connectPair, LOCAL, networkSuite, watch } from '../io/testing/network-suite.ts';
 import { slow } from '../io/testing/tiers.ts';
-import { deferred } from '../lib/index.ts';
 import { RecordingLog } from '../transport/testing/index.ts';
 import type { TlsFiles } from './credentials.ts';
 import { openTlsMaterial, type TlsMaterial } from './material.ts';
@@ -82,7 +81,7 @@ async function refused(caller: Side, { address }: Listener): Promise<Error | nul
 
 slow('traffic cannot be read on the way', async () => {
   const { network } = await side();
-  const accepted = deferred<Connection>();
+  const accepted = Promise.withResolvers<Connection>();
   const listener = await network.listen(LOCAL, accepted.resolve);
   cleanups.push(() => listener.close());
   const seen: Buffer[] = [];
@@ -94,7 +93,7 @@ slow('traffic cannot be read on the way', async () => {
     ] as const) {
       from.on('error', () => to.destroy());
       from.on('close', () => to.destroy());
-      from.on('data', (bytes) => {
+      from.on('data', (bytes: Buffer) => {
         seen.push(bytes);
         to.write(bytes);
       });
@@ -422,7 +421,7 @@ describe('a handshake that does not come to its end', () => {
   test('makes room for others when there are too many', async () => {
     const server = await side(undefined, { limits: { handshakesMax: 2 } });
     const { listener } = await listening(server.network);
-    const closed = deferred<void>();
+    const closed = Promise.withResolvers<void>();
     const oldest: Socket = await idle(listener.address.port);
     oldest.once('close', () => closed.resolve());
     await idle(listener.address.port);

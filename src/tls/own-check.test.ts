@@ -1,6 +1,6 @@
 import { X509Certificate } from 'node:crypto';
 import { appendFileSync, copyFileSync, readFileSync, writeFileSync } from 'node:fs';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
 import { systemClock } from '../io/clock.ts';
 import { silentLog } from '../io/log.ts';
@@ -106,7 +106,7 @@ const DRAWN = fc.record({
 });
 
 test('a start names any fault, and a reload takes only certificates without one', async () => {
-  const property = fc.asyncProperty(DRAWN, async ({ signer, host, leaf, trusted, ...form }) => {
+  const property = fc.property(DRAWN, async ({ signer, host, leaf, trusted, ...form }) => {
     const [[authority, isChain], [dialled, name]] = [signer[0], host[0]];
     const drawn = filesOf(authority, { ...leaf[0], names: [name] }, [...trusted]);
     if (isChain) appendFileSync(drawn.certFile, text(authority.caFile));

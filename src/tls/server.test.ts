@@ -5,7 +5,6 @@ import { afterAll, afterEach, describe, expect, test } from 'vitest';
 import { systemClock } from '../io/clock.ts';
 import { silentLog } from '../io/log.ts';
 import { slow, some } from '../io/testing/tiers.ts';
-import { deferred } from '../lib/index.ts';
 import { RecordingLog } from '../transport/testing/index.ts';
 import { openTlsMaterial } from './material.ts';
 import { tlsNetwork } from './network.ts';
@@ -32,7 +31,7 @@ async function open(options: Partial<TlsServerOptions> = {}) {
   const files = authority.files(authority.issue());
   const material = await openTlsMaterial({ files, clock: systemClock, log });
   log.lines.length = 0;
-  const caller = deferred<Caller>();
+  const caller = Promise.withResolvers<Caller>();
   const rules = { askCertificate: false, allowed: ALL_NAMES, protocols: [] };
   const server = createTlsServer(
     { material, ...rules, clock: systemClock, log, ...options },

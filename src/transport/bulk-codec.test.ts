@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { sampled, slow } from '../io/testing/tiers.ts';
 import { ByteReader, ByteWriter, DecodeError, hex } from '../lib/index.ts';
@@ -26,8 +26,8 @@ function decode(bytes: Uint8Array): BulkMessage {
   return message;
 }
 
-test('every bulk message comes back as it was sent', () => {
-  fc.assert(
+test('every bulk message comes back as it was sent', async () => {
+  await fc.assert(
     fc.property(anyBulkMessage, (message) => {
       expect(decode(encode(message))).toEqual(message);
     }),
@@ -35,8 +35,8 @@ test('every bulk message comes back as it was sent', () => {
   );
 });
 
-test('bulkMessageBytes is never below the encoded size', () => {
-  fc.assert(
+test('bulkMessageBytes is never below the encoded size', async () => {
+  await fc.assert(
     fc.property(anyBulkMessage, (message) => {
       expect(bulkMessageBytes(message)).toBeGreaterThanOrEqual(encode(message).length);
     }),
@@ -60,8 +60,8 @@ test('bulkMessageBytes bounds the longest chunk and the longest reply', () => {
   }
 });
 
-test('a bulk message cut short anywhere is refused', () => {
-  fc.assert(
+test('a bulk message cut short anywhere is refused', async () => {
+  await fc.assert(
     fc.property(anyBulkMessage, (message) => {
       const bytes = encode(message);
       for (let length = 0; length < bytes.length; length++) {
@@ -72,9 +72,9 @@ test('a bulk message cut short anywhere is refused', () => {
   );
 });
 
-slow('bytes of any kind decode to a bulk message or to a DecodeError', () => {
+slow('bytes of any kind decode to a bulk message or to a DecodeError', async () => {
   const kind = fc.integer({ min: BULK_KIND_MIN - 1, max: BULK_KIND_MIN + 7 });
-  fc.assert(
+  await fc.assert(
     fc.property(kind, fc.uint8Array({ maxLength: 200 }), (first, rest) => {
       try {
         decode(Uint8Array.of(first, ...rest));

@@ -1,5 +1,5 @@
 import { type Clock, type LogFields, LogThrottle, type Network, type Random } from '../io/index.ts';
-import { type Deferred, deferred, unreachable } from '../lib/index.ts';
+import { unreachable } from '../lib/index.ts';
 import type { MemberId } from '../raft/index.ts';
 import { FrameWriter } from './frame.ts';
 import { isPlain, type Lane, REJECT_ADVICE, type Speaker } from './handshake.ts';
@@ -107,7 +107,7 @@ export interface LaneLimits {
 /** Counts the connections that the network has not closed yet. `close` waits for them. */
 export class OpenConnections {
   #count = 0;
-  #drained: Deferred<void> | null = null;
+  #drained: PromiseWithResolvers<void> | null = null;
 
   add(): void {
     this.#count++;
@@ -120,7 +120,7 @@ export class OpenConnections {
 
   /** Resolves when the count is 0. */
   drained(): Promise<void> {
-    this.#drained ??= deferred<void>();
+    this.#drained ??= Promise.withResolvers<void>();
     if (this.#count === 0) this.#drained.resolve();
     return this.#drained.promise;
   }

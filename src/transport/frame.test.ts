@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { sampled, slow } from '../io/testing/tiers.ts';
 import { concatBytes, DecodeError, equalBytes, hex, Prng } from '../lib/index.ts';
@@ -61,9 +61,9 @@ test('a chunk’s head and its data are its frame', () => {
   }
 });
 
-test('messages come back however the stream is cut into chunks', () => {
+test('messages come back however the stream is cut into chunks', async () => {
   const cuts = fc.array(fc.nat(), { maxLength: 20 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(anyPeerMessage, { maxLength: 10 }), cuts, (messages, at) => {
       const stream = concatBytes([frameOf(...messages), KEEP_ALIVE_FRAME]);
       const places = [0, ...at.map((n) => n % stream.length), stream.length].sort((a, b) => a - b);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { ByteReader, ByteWriter, DecodeError, hex } from '../lib/index.ts';
 import {
@@ -123,7 +123,7 @@ function anyLineage(): fc.Arbitrary<Lineage> {
   });
 }
 
-test('handshake frames come back as they were sent', () => {
+test('handshake frames come back as they were sent', async () => {
   const id = fc.bigInt({ min: 1n, max: 2n ** 64n - 1n });
   const text = fc.stringMatching(/^[a-zäöü€😀 :/.-]{0,40}$/u);
   const identity = {
@@ -156,7 +156,7 @@ test('handshake frames come back as they were sent', () => {
     fc.constant({ kind: 'askMembers' }),
     fc.record({ kind: fc.constant('members'), members: fc.uint8Array({ maxLength: 100 }) }),
   ) as fc.Arbitrary<HandshakeFrame>;
-  fc.assert(
+  await fc.assert(
     fc.property(frames, (frame) => {
       expect(decode(encode(frame))).toEqual(frame);
     }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { sampled, slow } from '../io/testing/tiers.ts';
 import { ByteReader, ByteWriter, DecodeError, hex } from '../lib/index.ts';
@@ -19,8 +19,8 @@ function decode(bytes: Uint8Array): Message {
   return message;
 }
 
-test('every message comes back as it was sent', () => {
-  fc.assert(
+test('every message comes back as it was sent', async () => {
+  await fc.assert(
     fc.property(anyMessage, (message) => {
       expect(decode(encode(message))).toEqual(message);
     }),
@@ -28,8 +28,8 @@ test('every message comes back as it was sent', () => {
   );
 });
 
-test('messageBytes is never below the encoded size', () => {
-  fc.assert(
+test('messageBytes is never below the encoded size', async () => {
+  await fc.assert(
     fc.property(anyMessage, (message) => {
       expect(messageBytes(message)).toBeGreaterThanOrEqual(encode(message).length);
     }),
@@ -37,8 +37,8 @@ test('messageBytes is never below the encoded size', () => {
   );
 });
 
-slow('a message cut short anywhere is refused', () => {
-  fc.assert(
+slow('a message cut short anywhere is refused', async () => {
+  await fc.assert(
     fc.property(anyMessage, (message) => {
       const bytes = encode(message);
       for (let length = 0; length < bytes.length; length++) {
@@ -49,9 +49,9 @@ slow('a message cut short anywhere is refused', () => {
   );
 });
 
-test('bytes of any kind decode to a message or to a DecodeError', () => {
+test('bytes of any kind decode to a message or to a DecodeError', async () => {
   const kind = fc.integer({ min: 0, max: 20 });
-  fc.assert(
+  await fc.assert(
     fc.property(kind, fc.uint8Array({ maxLength: 200 }), (first, rest) => {
       try {
         decode(Uint8Array.of(first, ...rest));

@@ -148,7 +148,7 @@ async function deafOn(deafLane: Lane): Promise<{
     const reader = new FrameReader(1024 * 1024);
     sockets.add(socket);
     socket.on('error', () => socket.destroy());
-    socket.on('data', (chunk) => {
+    socket.on('data', (chunk: Buffer) => {
       reader.push(chunk);
       for (let payload = reader.next(); payload !== null; payload = reader.next()) {
         const frame = decodeFrame(payload);

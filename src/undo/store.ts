@@ -124,7 +124,7 @@ function storeOf(door: Door): UndoStore {
     },
     async *scan({ from, to }, revision, { keysOnly } = { keysOnly: false }) {
       const wanted = { revision, limit: UNDO_LIMITS.pageKeysMax, keysOnly };
-      for (let next: Uint8Array | null = from; next !== null; ) {
+      for (let next: Uint8Array | null = from; next !== null;) {
         const { kvs, more } = await read({ ...wanted, range: { from: next, to } });
         yield* kvs;
         const last = kvs.at(-1);
@@ -151,7 +151,7 @@ export async function* changesOf(
   door: Door,
   { after, until, ...wanted }: { range: KeyRange; after: number; until: number; prevKv: boolean },
 ): AsyncGenerator<ChangeEvent> {
-  for (let [from, skip] = [after + 1, 0]; from <= until; ) {
+  for (let [from, skip] = [after + 1, 0]; from <= until;) {
     const query = { type: 'changes', ...wanted, from, skip, waitMs: 0 } as const;
     const page = await door.ask({ serializable: false, query });
     assert(page.type === 'changes', 'a read of the history got another answer');

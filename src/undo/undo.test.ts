@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { API_LIMITS, KvError, prefixRange } from '../api/index.ts';
 import { slow } from '../io/testing/tiers.ts';
@@ -31,7 +31,7 @@ async function open() {
 slow('an undo brings back any earlier state, and can itself be undone', async () => {
   const { plan, set, state } = await open();
   const keys = fc.dictionary(fc.stringMatching(/^[ab]{0,2}$/), fc.constantFrom('', 'x', 'y'));
-  const property = fc.asyncProperty(keys, keys, fc.boolean(), async (old, now, deleteNew) => {
+  const property = fc.property(keys, keys, fc.boolean(), async (old, now, deleteNew) => {
     const revision = await set(old);
     const later = await set(now);
     const { revisionBefore } = await carryOutUndo(await plan(revision, deleteNew));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { DiskError } from '../io/index.ts';
 import type { MemoryDisk } from '../io/memory-disk.ts';
@@ -323,7 +323,7 @@ test('random lives with cuts, bases and restarts give back what they must', asyn
     reopen: fc.boolean(),
   });
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { maxLength: 25 }), async (steps) => {
+    fc.property(fc.array(step, { maxLength: 25 }), async (steps) => {
       const limits = { segmentBytes: 24 * 1024 };
       let opened = await open(undefined, limits);
       let content: Content = { base: null, hardState: null, entries: [] };

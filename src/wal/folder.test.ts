@@ -1,7 +1,7 @@
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, expect, test } from 'vitest';
 import { systemDisk } from '../io/index.ts';
 import { sampled } from '../io/testing/tiers.ts';
@@ -19,7 +19,7 @@ const nearBorder = fc
 test('a segment of any length is read exactly, also single bytes between zeros', async () => {
   const offsets = fc.array(fc.oneof(nearBorder, fc.nat(3 * READ_BYTES_MAX)), { maxLength: 4 });
   await fc.assert(
-    fc.asyncProperty(nearBorder, offsets, async (length, written) => {
+    fc.property(nearBorder, offsets, async (length, written) => {
       const bytes = Buffer.alloc(length);
       for (const offset of written) bytes[offset] = 1;
       await writeFile(join(directory, segmentName(1)), bytes);

@@ -100,7 +100,7 @@ class HardStateSearch {
   look(segment: Uint8Array, salt: number): void {
     // A partial last block cannot be a batch.
     const bytes = segment.subarray(0, segment.length - (segment.length % BLOCK_BYTES));
-    for (let offset = BLOCK_BYTES; offset < bytes.length; ) {
+    for (let offset = BLOCK_BYTES; offset < bytes.length;) {
       const batch = readBatchAt({ bytes, salt }, offset);
       if (batch !== null) {
         if (batch.header.sequence !== (this.#last?.sequence ?? 0) + 1) this.#isCertain = false;

@@ -74,7 +74,7 @@ async function fillSegment(
   const file = await disk.open(path, { create: true });
   try {
     if (head.length > 0) await file.write(0, [head]);
-    for (let offset = head.length; offset < segmentBytes; ) {
+    for (let offset = head.length; offset < segmentBytes;) {
       const bytes = Math.min(
         isGentle?.() ? GENTLE_CHUNK_BYTES : CHUNK_BYTES,
         segmentBytes - offset,

@@ -7,7 +7,7 @@ import {
   type NeededFile,
   type Timer,
 } from '../io/index.ts';
-import { assert, type Deferred, deferred } from '../lib/index.ts';
+import { assert } from '../lib/index.ts';
 import {
   type Entry,
   entryBytes,
@@ -103,7 +103,7 @@ export class SegmentedWal implements Wal {
   #failure: Error | null = null;
   #closed: Promise<void> | null = null;
   /** Settled when nothing is queued or being written; exists while `close` waits for that. */
-  #idle: Deferred<void> | null = null;
+  #idle: PromiseWithResolvers<void> | null = null;
 
   constructor(parts: WalParts) {
     // Keep only one reference to the recovered entries, so that they can be freed later.
@@ -451,7 +451,7 @@ export class SegmentedWal implements Wal {
     }
     // Never close during a write, because another file could reuse the descriptor.
     if (this.#writing !== null || this.#queue.length > 0) {
-      this.#idle = deferred();
+      this.#idle = Promise.withResolvers();
       this.#kick();
       await this.#idle.promise;
     }

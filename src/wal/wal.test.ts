@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { MemoryDisk } from '../io/memory-disk.ts';
 import { slow } from '../io/testing/tiers.ts';
@@ -121,7 +121,7 @@ describe('a log', () => {
       reopen: fc.boolean(),
     });
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 12 }), async (steps) => {
+      fc.property(fc.array(step, { maxLength: 12 }), async (steps) => {
         let opened = await open();
         let content = contents([])[0] ?? NOTHING;
         let term = 1;

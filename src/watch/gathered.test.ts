@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, onTestFinished, test } from 'vitest';
 import { API_LIMITS, type Changes, type ChangesResult, decodeAnswer } from '../api/index.ts';
 import { MachineWorld, putOf, wordsOf } from '../client/testing/machine-world.ts';
@@ -56,7 +56,7 @@ test('an answer grows only on request, and not beyond its limit', async () => {
 
 slow('a watch delivers every change once, whatever pages and revisions it meets', async () => {
   const kinds = fc.constantFrom('small', 'small', 'large', 'page', 'page', 'huge revision');
-  const property = fc.asyncProperty(fc.array(kinds, { maxLength: 12 }), async (history) => {
+  const property = fc.property(fc.array(kinds, { maxLength: 12 }), async (history) => {
     const world = new MachineWorld();
     const words: string[] = [];
     const put = (bytes: number) => {

@@ -1,10 +1,10 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { isInside } from '../api/index.ts';
 import { sampled } from '../io/testing/tiers.ts';
 import { RangeIndex } from './range-index.ts';
 
-test('the index finds exactly the ranges that contain a key', () => {
+test('the index finds exactly the ranges that contain a key', async () => {
   const bytes = fc.array(fc.constantFrom(0, 44, 255), { maxLength: 3 });
   const key = bytes.map((each) => Uint8Array.from(each));
   const item = fc.record({
@@ -23,5 +23,5 @@ test('the index finds exactly the ranges that contain a key', () => {
       expect(places(found)).toEqual(places(expected));
     }
   });
-  fc.assert(property, { numRuns: sampled(50) });
+  await fc.assert(property, { numRuns: sampled(50) });
 });

@@ -1,9 +1,9 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { sampled } from '../io/testing/tiers.ts';
 import { latestDue, parseCron } from './due-times.ts';
 
-test('the latest due time is the last one of a walk, also when the clocks change', () => {
+test('the latest due time is the last one of a walk, also when the clocks change', async () => {
   const patterns = fc.constantFrom('*/30 * * * *', '30 2 * * *', '0 1-4 * * *');
   const starts = fc.constantFrom('2025-03-29T23:00Z', '2025-10-25T23:00Z');
   const property = fc.property(patterns, starts, fc.nat(24), (pattern, start, steps) => {
@@ -14,7 +14,7 @@ test('the latest due time is the last one of a walk, also when the clocks change
     for (let next = first; next <= now; next = cron.nextRun(next) as Date) last = next;
     expect(latestDue(cron, { first, now })).toEqual(last);
   });
-  fc.assert(property, { numRuns: sampled(20) });
+  await fc.assert(property, { numRuns: sampled(20) });
 });
 
 test('years of missed seconds need no walk', () => {

@@ -17,7 +17,6 @@ import {
   type Scope,
   type Stop,
   trackedCopyOf,
-  trackScopes,
   traitsOf,
   withoutTimeout,
 } from '../client/internal.ts';
@@ -285,13 +284,10 @@ function fencedBy(
 
 /** Runs the application's work, whose writes with the same clerk then carry the fence. */
 export async function behind<T>(fence: Fence, work: () => T | Promise<T>): Promise<T> {
-  const untrack = trackScopes();
   try {
     return await runBehind(fence, work);
   } finally {
     fence.isOpen = false;
-    // After a loss, branches of the work may go on for any time.
-    if (fence.key.loss === null) untrack();
   }
 }
 
@@ -302,12 +298,10 @@ export async function inScope<T>(
 ): Promise<T> {
   let isOpen = true;
   const scope: Scope = { ...held, isOpen: () => isOpen };
-  const untrack = trackScopes();
   try {
     return await runInScope(scope, hold);
   } finally {
     isOpen = false;
-    untrack();
     if (scope.isAbandoned === true) await new Promise(() => {});
   }
 }

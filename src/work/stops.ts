@@ -79,7 +79,7 @@ export function watchForOutage(
 ): () => void {
   const ended = new AbortController();
   const probe = async (): Promise<void> => {
-    for (const { signal } = ended; !signal.aborted; ) {
+    for (const { signal } = ended; !signal.aborted;) {
       await sleep(clock, RECIPE_LIMITS.probePauseMs, signal);
       if (signal.aborted) return;
       const end = await clerk.range(key, { keysOnly: true, signal }).catch(asRefusal);

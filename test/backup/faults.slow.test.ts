@@ -21,7 +21,7 @@ import {
   startBackup,
 } from '../../src/backup/testing/rig.ts';
 import { systemClock } from '../../src/io/index.ts';
-import { deferred, Prng } from '../../src/lib/index.ts';
+import { Prng } from '../../src/lib/index.ts';
 import { restoreMember } from '../../src/server/index.ts';
 
 const MIB = 1024 * 1024;
@@ -72,7 +72,7 @@ test('two backups share an archive, a restored cluster uses it too, and both liv
 test('a hanging bucket holds no client, log or memory, and leaves a recorded gap', async () => {
   const { clerk, endpoints } = await oneMember({ maxLogBytes: 8 * MIB });
   const archive = memoryBucket();
-  const released = deferred<void>();
+  const released = Promise.withResolvers<void>();
   let [hangs, waiting] = [false, 0];
   const put: Bucket['put'] = async (name, data) => {
     if (hangs) {

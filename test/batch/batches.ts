@@ -1,5 +1,5 @@
 import { compileFunction } from 'node:vm';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect } from 'vitest';
 import type { Clerk, ClerkOptions } from '../../src/client/index.ts';
 import { blocksOf } from '../examples/pages.ts';

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { test } from 'vitest';
 import { MachineWorld } from '../../src/client/testing/machine-world.ts';
 import { sleep } from '../../src/io/index.ts';
@@ -22,7 +22,7 @@ function siteOf(world: MachineWorld): Site {
 }
 
 test('a batch stores each item once and in order, whatever ends its runs', async () => {
-  const property = fc.asyncProperty(plans(sized({ quick: 40, wide: 400 })), async (plan) => {
+  const property = fc.property(plans(sized({ quick: 40, wide: 400 })), async (plan) => {
     const world = new MachineWorld();
     await world.runThoroughly(checkPlan(siteOf(world), 'p/', plan));
   });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { Clerk, Transaction } from '../../src/client/index.ts';
 import { sleep } from '../../src/io/index.ts';
@@ -82,7 +82,7 @@ async function contentsOf(clerk: Clerk): Promise<string[]> {
 
 test('a batch acts as a loop of transactions does, with one call for each item', async () => {
   const items = fc.array(ITEM, { maxLength: sized({ quick: 30, wide: 300 }), size: 'max' });
-  const property = fc.asyncProperty(items, UPLINK, async (drawn, uplink) => {
+  const property = fc.property(items, UPLINK, async (drawn, uplink) => {
     const ends = [];
     for (const isBatch of [false, true]) {
       const side: Side = { world: new BatchWorld(), reads: [], seen: new Set() };
@@ -102,7 +102,7 @@ test('a batch acts as a loop of transactions does, with one call for each item',
 });
 
 test('a batch ends as a loop of transactions does, also if an item throws or adds jobs', async () => {
-  const property = fc.asyncProperty(ledgers(sized({ quick: 12, wide: 80 })), async (items) => {
+  const property = fc.property(ledgers(sized({ quick: 12, wide: 80 })), async (items) => {
     const world = new BatchWorld();
     await world.run(checkLikeALoop(await world.clerk(), items));
   });

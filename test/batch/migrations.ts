@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect } from 'vitest';
 import type { Clerk, Entry, Transaction } from '../../src/client/index.ts';
 import { batch } from '../../src/recipes/index.ts';

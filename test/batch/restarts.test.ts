@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { KvError } from '../../src/client/index.ts';
 import { CLERK_LIMITS } from '../../src/client/limits.ts';
@@ -15,7 +15,7 @@ const LIMITS = [2, 64, 512, windowRequestsMax, explicitSeqKept, KV_LIMITS.sessio
 test('the numbered loop stores each line once and in order, wherever it is killed', async () => {
   const batches = batchesAround(sized({ quick: LIMITS.slice(0, 2), wide: LIMITS }));
   const rooms = fc.constantFrom({}, { sessionAnswersMax: 64 }, { sessionAnswerBytesMax: 100 });
-  const property = fc.asyncProperty(batches, rooms, async (batch, limits) => {
+  const property = fc.property(batches, rooms, async (batch, limits) => {
     const world = new MachineWorld(1, limits);
     await world.run(
       checkBatch((options) => world.connect(options), 'b', batch),
@@ -34,7 +34,7 @@ test('a batch that starts over gets its answers of any size, or learns that they
       isAwaited: fc.boolean(),
     }),
   );
-  const property = fc.asyncProperty(draws, async ({ bytes, count, isAwaited }) => {
+  const property = fc.property(draws, async ({ bytes, count, isAwaited }) => {
     const world = new MachineWorld(1, { sessionAnswerBytesMax: roomBytes });
     const run = async (length: number): Promise<object[]> => {
       const clerk = await world.connect({ session: 'b', requestTimeoutMs: 60_000 });

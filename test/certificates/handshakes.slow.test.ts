@@ -3,12 +3,11 @@ import { readFileSync } from 'node:fs';
 import { get } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { connect, createServer } from 'node:tls';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, onTestFinished, test } from 'vitest';
 import { fetchMembers } from '../../src/client/index.ts';
 import { type LogFields, silentLog, systemClock } from '../../src/io/index.ts';
 import { SEED, sized } from '../../src/io/testing/variables.ts';
-import { deferred } from '../../src/lib/index.ts';
 import { startServer } from '../../src/server/index.ts';
 import { openTlsMaterial, tlsNetwork } from '../../src/tls/index.ts';
 import { TLS_LIMITS } from '../../src/tls/limits.ts';
@@ -40,7 +39,10 @@ async function peerHandshakes({ holders: { member }, trustedCaFile, crlFile }: F
   const files = { ...member, clientCertFile: null, clientKeyFile: null, trustedCaFile, crlFile };
   const material = await openTlsMaterial({ ...io, files });
   const network = tlsNetwork({ ...io, material });
-  const [asCaller, asListener] = [deferred<boolean>(), deferred<boolean>()];
+  const [asCaller, asListener] = [
+    Promise.withResolvers<boolean>(),
+    Promise.withResolvers<boolean>(),
+  ];
   const listener = await network.listen({ host: HOST, port: 0 }, (connection) => {
     asCaller.resolve(connection.provesHost(HOST));
     connection.destroy();
@@ -242,7 +244,7 @@ test('the check and doctor agree with real handshakes, which admit whom the file
   const { reloadIntervalMs } = TLS_LIMITS;
   Object.assign(TLS_LIMITS, { reloadIntervalMs: 100 });
   onTestFinished(() => void Object.assign(TLS_LIMITS, { reloadIntervalMs }));
-  const property = fc.asyncProperty(DRAWN, async (drawn) => {
+  const property = fc.property(DRAWN, async (drawn) => {
     const files = writeFiles(drawn);
     await play(drawn, files).finally(files.remove);
   });

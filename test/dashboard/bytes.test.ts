@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { boundary, escaped, formatOf, formatted, parseEscaped, tokensOf } from '../../web/bytes.ts';
 
@@ -9,8 +9,8 @@ const part = fc.oneof(
     .map((text) => Buffer.from(text)),
 );
 
-test('any bytes survive the editor, and no invisible character reaches the page', () => {
-  fc.assert(
+test('any bytes survive the editor, and no invisible character reaches the page', async () => {
+  await fc.assert(
     fc.property(fc.array(part), (parts) => {
       const bytes = new Uint8Array(Buffer.concat(parts));
       expect(parseEscaped(escaped(bytes, true))).toEqual(bytes);
@@ -24,10 +24,10 @@ test('a typed lone surrogate is refused instead of replaced', () => {
   expect(() => parseEscaped('\ud800')).toThrow('lone surrogate');
 });
 
-test('the JSON view changes only white space', () => {
+test('the JSON view changes only white space', async () => {
   const shown = (json: string): string =>
     String(Buffer.from(formatted(Buffer.from(json), 'JSON') ?? []));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.json(), (json) => {
       expect(JSON.stringify(JSON.parse(shown(json)))).toBe(json);
     }),
@@ -35,8 +35,8 @@ test('the JSON view changes only white space', () => {
   expect(shown('["\\ud800",1.0]')).toBe('[\n  "\\ud800",\n  1.0\n]');
 });
 
-test('colors change no byte of JSON, wherever it is cut', () => {
-  fc.assert(
+test('colors change no byte of JSON, wherever it is cut', async () => {
+  await fc.assert(
     fc.property(fc.json({ stringUnit: 'grapheme' }), fc.nat(200), (json, at) => {
       const whole = formatted(Buffer.from(`[${json},1e400,-0.10]`), 'JSON') as Uint8Array;
       const start = Buffer.from(whole.subarray(0, boundary(whole, at)));

@@ -6,7 +6,6 @@ import { API_LIMITS } from '../../src/api/index.ts';
 import { Clerk } from '../../src/client/index.ts';
 import { requireTools } from '../../src/io/testing/tools.ts';
 import { failAfterCheckpoint, failJobs, runOrder } from '../../src/jobs/testing/failed-jobs.ts';
-import { deferred } from '../../src/lib/index.ts';
 import { queue, semaphore } from '../../src/recipes/index.ts';
 import type { Server } from '../../src/server/index.ts';
 import { CHROMIUM, launch, sees, Visitor } from './visitor.ts';
@@ -157,7 +156,7 @@ test('the longest key is shortened, and a large value downloads whole', async ()
 });
 
 test('a semaphore shows its holders and waiters', async () => {
-  const done = deferred<void>();
+  const done = Promise.withResolvers<void>();
   await clerk.lock('invoices', { holder: 'billing-1:4711' });
   await clerk.lock('migration', { holder: '' });
   await clerk.elect('scheduler', 'web-2:3120');

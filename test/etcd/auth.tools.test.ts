@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import * as call from '../../src/etcd/testing/exchanges.ts';
 import { requireTools } from '../../src/io/testing/tools.ts';
@@ -85,7 +85,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 
 test(`${STEPS} changes and questions in any order`, { timeout: 300_000 }, async () => {
   const succeeded = new Set<unknown>();
-  for (const [i, each] of fc.sample(step, { seed: SEED, numRuns: STEPS }).entries()) {
+  for (const [i, each] of (await fc.sample(step, { seed: SEED, numRuns: STEPS })).entries()) {
     const answer = await open.agree(null, unary(...each), `step ${i} of seed ${SEED}`);
     if (!isRefusal(answer)) succeeded.add(each[0]);
   }

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, onTestFinished, test } from 'vitest';
 import { Clerk, type ClerkOptions } from '../../src/client/index.ts';
 import { CLERK_LIMITS } from '../../src/client/limits.ts';
@@ -36,7 +36,7 @@ test('on etcd, a batch ends as a loop of transactions does', async () => {
   ]);
   await checkLikeALoop(clerk.within('teams/'), teams);
   let count = 0;
-  const property = fc.asyncProperty(ledgers(40), (items) =>
+  const property = fc.property(ledgers(40), (items) =>
     checkLikeALoop(clerk.within(`${count++}/`), items),
   );
   await fc.assert(property, { numRuns: sized({ quick: 6, wide: 20, full: 100 }) });
@@ -80,7 +80,7 @@ test('on etcd, a batch stores each item once and in order, whatever ends its run
     pause: () => sleep(3_600),
   };
   let count = 0;
-  const property = fc.asyncProperty(plans(60), (plan) => checkPlan(site, `${count++}/`, plan));
+  const property = fc.property(plans(60), (plan) => checkPlan(site, `${count++}/`, plan));
   await fc.assert(property, { numRuns: sized({ quick: 4, wide: 10, full: 40 }) });
 });
 
@@ -89,7 +89,7 @@ test('on etcd, a migration changes each key once', async () => {
   onTestFinished(() => etcd.stop());
   const options = { endpoints: etcd.urls.client, store: 'etcd', requestTimeoutMs: 60_000 } as const;
   let count = 0;
-  const property = fc.asyncProperty(migrations(300), (plan) => {
+  const property = fc.property(migrations(300), (plan) => {
     const prefix = `${count++}/`;
     return checkMigration(async () => (await Clerk.connect(options)).within(prefix), plan);
   });
@@ -104,7 +104,7 @@ test('on etcd, the numbered loop survives kills, and refuses an expired name', a
   let count = 0;
   const check = (limits: number[], numRuns: number) =>
     fc.assert(
-      fc.asyncProperty(batchesAround(limits), (batch) => checkBatch(connect, `${count++}/`, batch)),
+      fc.property(batchesAround(limits), (batch) => checkBatch(connect, `${count++}/`, batch)),
       { numRuns },
     );
   await check([2, 64], sized({ quick: 5, wide: 20 }));

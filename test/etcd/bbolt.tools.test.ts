@@ -207,7 +207,7 @@ test('a compaction that the file finds half done is done by whoever goes on from
   world.apply({ type: 'compact', revision: world.machine.revision - 50 });
   // The first steps only mark.
   const rows = () => world.store.count('history', { from: new Uint8Array(0), to: null });
-  for (const all = rows(); rows() === all && world.machine.compacting; ) world.apply();
+  for (const all = rows(); rows() === all && world.machine.compacting;) world.apply();
   expect(world.machine.compacting).toBe(true);
   const file = path('compacting.db');
   await writeFile(file, await world.database());

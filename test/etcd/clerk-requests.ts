@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Condition, Step, TxnRequest } from '../../src/client/index.ts';
 
 /* Random transactions on six keys. A negative revision counts back from the newest one. */

@@ -1,5 +1,5 @@
 import { Etcd3 } from 'etcd3';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { type Clerk, KvError } from '../../src/client/index.ts';
 import { requireTools } from '../../src/io/testing/tools.ts';
@@ -44,7 +44,7 @@ test('random transactions get the answers of Quorate, also when they are repeate
       throw error;
     });
   let executed = 0;
-  const property = fc.asyncProperty(transactions, async (requestAt) => {
+  const property = fc.property(transactions, async (requestAt) => {
     // On etcd, a command that changes nothing takes a revision too.
     const revision = await revisionOf(etcd);
     while ((await revisionOf(quorate)) < revision) await quorate.put('~padding', '');

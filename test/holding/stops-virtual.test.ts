@@ -2,7 +2,6 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { beforeEach, expect, test, vi } from 'vitest';
 import { Clerk, type KvError, type Transaction } from '../../src/client/index.ts';
 import { slow } from '../../src/io/testing/tiers.ts';
-import { deferred } from '../../src/lib/index.ts';
 import {
   type Held,
   once,
@@ -86,7 +85,7 @@ slow.each([{}, { graceMs: 20_000 }])(
   'a commit that waits for a reservation does not begin after the grace (%j)',
   (options) =>
     withVirtualCluster(async ({ clerk }) => {
-      const [stop, reserved] = [new AbortController(), deferred<void>()];
+      const [stop, reserved] = [new AbortController(), Promise.withResolvers<void>()];
       let runs = 0;
       // After two losses, the third run reserves `k` for 4 seconds.
       const slow = async (tx: Transaction): Promise<void> => {
@@ -95,7 +94,7 @@ slow.each([{}, { graceMs: 20_000 }])(
         else reserved.resolve();
         await wait(4_000);
       };
-      const begin = deferred<void>();
+      const begin = Promise.withResolvers<void>();
       const rival = begin.promise.then(() => clerk.atomically(slow, { retryForMs: 60_000 }));
       const work = async ({ atomically }: Held): Promise<void> => {
         stop.abort();

@@ -84,8 +84,8 @@ function pathsBelow(folder: string): string[] {
 }
 
 test.each([
-  ['npm', '20.19', 'npm', ['install']],
-  ['pnpm 11', '24', 'npx', [...PNPM, 'add']],
+  ['npm', '26.0', 'npm', ['install']],
+  ['pnpm 11', '26', 'npx', [...PNPM, 'add']],
 ])(
   'the packed client, installed by %s, is small and runs whole programs',
   async (name, version, installer, words) => {
@@ -118,7 +118,7 @@ test.each([
 );
 
 test('both packed packages, installed by pnpm 11 as the manual says, can be mixed', async () => {
-  const place = await newApplication('both', '24');
+  const place = await newApplication('both', '26');
   const settings = blocksOf('docs/manual/START.md', 'yaml').find((text) =>
     /allowBuilds/.test(text),
   );

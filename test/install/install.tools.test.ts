@@ -77,9 +77,9 @@ describe('the packed package, installed on', () => {
     await expectToWork(place);
   });
 
-  test('Node 20 and 24, simulates alike under node:test and vitest', async () => {
+  test('each Node, simulates alike under node:test and vitest', async () => {
     const hashes: string[] = [];
-    for (const version of ['20.19', '24']) {
+    for (const version of NODE_VERSIONS) {
       hashes.push(...(await simulatedHashes(await placeFor(version, shared))));
     }
     expect(hashes).toEqual(Array(4).fill(expect.stringMatching(/^[\da-f]{8}$/)));

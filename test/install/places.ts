@@ -11,8 +11,8 @@ export { ROOT, useDirectory } from './directory.ts';
 
 const PROGRAM = fileURLToPath(new URL('program.mjs', import.meta.url));
 
-/** The oldest Node that package.json allows, and the current lines. */
-export const NODE_VERSIONS = ['20.19', '22', '24', '26'];
+/** The oldest Node that package.json allows, and the newest. */
+export const NODE_VERSIONS = ['26.0', '26'];
 
 /** An installation from git compiles the package, perhaps on a busy machine. */
 export const COMMAND_MS_MAX = 400_000;
@@ -138,7 +138,7 @@ export async function typeErrors(
   place: Place,
 ): Promise<string> {
   for (const [name, text] of Object.entries(programs)) writeFileSync(join(place.cwd, name), text);
-  const tsc = join(ROOT, 'node_modules', 'typescript', 'bin', 'tsc');
+  const tsc = join(ROOT, 'node_modules', '@typescript', 'native', 'bin', 'tsc');
   const all = `--noEmit --strict --target es2023 --types node ${flags}`.split(' ');
   const ended = run('node', [tsc, ...all, ...Object.keys(programs)], place);
   return await ended.catch((error: Error & { stdout: string }) => error.stdout || error.message);

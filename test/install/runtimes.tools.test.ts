@@ -32,7 +32,7 @@ beforeAll(async () => {
     'webpack@5',
     'ts-jest@29',
     'typescript@5',
-    '@types/node@20',
+    '@types/node@26',
     `${BUN}@1`,
     `${DENO}@2`,
   ];

@@ -3,7 +3,6 @@ import { fileURLToPath } from 'node:url';
 import { digestOf, type Operation, type Result } from '../../src/checker/index.ts';
 import type { SessionAppend } from '../../src/checker/testing/exactly-once.ts';
 import type { HistoryRecorder, OpenCall } from '../../src/checker/testing/recorder.ts';
-import { type Deferred, deferred } from '../../src/lib/index.ts';
 import type { Workload } from './workload.ts';
 
 const SCRIPT = fileURLToPath(new URL('./clerk-process.mjs', import.meta.url));
@@ -74,13 +73,13 @@ export class RemoteClerk {
   readonly #recorder: HistoryRecorder;
   readonly #workload: Workload;
   readonly #pending = new Map<number, Pending>();
-  readonly #questions = new Map<number, Deferred<Answer>>();
+  readonly #questions = new Map<number, PromiseWithResolvers<Answer>>();
   #child: ChildProcess | null = null;
   #timer: NodeJS.Timeout | null = null;
   #lastId = 0;
   #lastSeq = 0;
   #answeredSeq = 0;
-  #idle: Deferred<void> | null = null;
+  #idle: PromiseWithResolvers<void> | null = null;
 
   constructor(options: {
     readonly name: string;
@@ -166,7 +165,7 @@ export class RemoteClerk {
 
   async #ask(seq: number): Promise<Answer> {
     const id = ++this.#lastId;
-    const answer = deferred<Answer>();
+    const answer = Promise.withResolvers<Answer>();
     this.#questions.set(id, answer);
     this.#tell({ id, resolve: seq });
     return await answer.promise;
@@ -247,7 +246,7 @@ export class RemoteClerk {
 
   async #settled(): Promise<void> {
     if (this.#pending.size === 0) return;
-    this.#idle = deferred();
+    this.#idle = Promise.withResolvers();
     await this.#idle.promise;
     this.#idle = null;
   }

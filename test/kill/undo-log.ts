@@ -55,7 +55,7 @@ export function readUndoLogs(side: string): UndoRecord[] {
 
 /** A record that the kill cut short is left out: its change had not begun. */
 function* parse(bytes: Buffer): Generator<UndoRecord> {
-  for (let at = 0; at + HEADER_BYTES <= bytes.length; ) {
+  for (let at = 0; at + HEADER_BYTES <= bytes.length;) {
     const u32 = (offset: number): number => bytes.readUInt32LE(at + offset);
     const u64 = (offset: number): number => Number(bytes.readBigUInt64LE(at + offset));
     const pathAt = at + HEADER_BYTES;

@@ -184,7 +184,7 @@ export class World {
   async readAll(): Promise<Map<string, string>> {
     await using clerk = await Clerk.connect({ endpoints: this.cluster.endpoints });
     const found = new Map<string, string>();
-    for (let from = '', more = true; more; ) {
+    for (let from = '', more = true; more;) {
       const called = nowUs();
       const page = await clerk.range({ from }, { limit: PAGE_KEYS, timeoutMs: RECOVERY_MS_MAX });
       for (const { key, value } of page.entries) {

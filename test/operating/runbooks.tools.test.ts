@@ -5,7 +5,6 @@ import { openAuthorities } from '../../src/cli/init/certificates.ts';
 import { Running } from '../../src/cli/testing/process.ts';
 import { requireTools } from '../../src/io/testing/tools.ts';
 import { sized } from '../../src/io/testing/variables.ts';
-import { deferred } from '../../src/lib/index.ts';
 import { type Queue, queue } from '../../src/recipes/index.ts';
 import { alterRow } from '../../src/server/testing/altered-row.ts';
 import { Authority } from '../../src/tls/testing/authority.ts';
@@ -325,7 +324,7 @@ incident('QueueStuck', 'the blocking job is cancelled', async (it, fires) => {
   await using clerk = await it.clerk();
   const mail = queue(clerk, 'mail');
   await using _worker = workerOf(mail, async ({ id }, { signal }) => {
-    const aborted = deferred<void>();
+    const aborted = Promise.withResolvers<void>();
     signal.addEventListener('abort', () => aborted.resolve());
     if (id === 'hung') await aborted.promise;
   });

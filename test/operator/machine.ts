@@ -111,7 +111,7 @@ export class Machine {
       name: this.name,
       command: volumes.inside([process.execPath, mains[this.build], 'serve']),
       flags: this.settings,
-      // Starts take most of a year's time. Node 22 and newer can keep their compiled code.
+      // Starts take most of a year's time. Node can keep its compiled code.
       environment: {
         PATH: process.env['PATH'],
         NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'],

@@ -30,7 +30,7 @@ interface Move {
 export async function mend(site: Site, count: (id: AdviceId) => void): Promise<void> {
   let actedMs = performance.now();
   let diagnosis: Diagnosis | null = null;
-  for (let actions = 0; actions < ACTIONS_MAX; ) {
+  for (let actions = 0; actions < ACTIONS_MAX;) {
     site.checkPromises();
     const idleMs = performance.now() - actedMs;
     if (idleMs > PATIENCE_MS) throw new Error(`no health and no advice:\n${textOf(diagnosis)}`);

@@ -1,6 +1,6 @@
 import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { FETCH_CONTENT_TYPE } from '../../src/api/index.ts';
 import { Clerk, type Fetch, KvError } from '../../src/client/index.ts';
@@ -201,7 +201,7 @@ test('any bytes in an answer end its POST, and count as no failure of fetch itse
   };
   const headers = { 'content-type': FETCH_CONTENT_TYPE };
   await fc.assert(
-    fc.asyncProperty(bodies, async (parts) => {
+    fc.property(bodies, async (parts) => {
       const fetch = async () => new Response(Uint8Array.from(parts.flat()), { headers });
       expect((await send(post, { clock: systemClock, fetch }))?.said ?? '').not.toMatch(/^fetch/);
     }),

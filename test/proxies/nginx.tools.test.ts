@@ -7,7 +7,7 @@ import { quorate } from '../../src/cli/testing/process.ts';
 import type { Clerk, Fetch } from '../../src/client/index.ts';
 import { requireTools } from '../../src/io/testing/tools.ts';
 import { SEED, sized } from '../../src/io/testing/variables.ts';
-import { deferred, Prng } from '../../src/lib/index.ts';
+import { Prng } from '../../src/lib/index.ts';
 import { queue } from '../../src/recipes/index.ts';
 import { Site } from '../certificates/site.ts';
 import { connect, failureOf, PATIENCE_MS, until, upTo } from '../conformance/world.ts';
@@ -151,7 +151,7 @@ test('a worker and a lock survive a reload of nginx, and the largest value passe
   const { nginx, clerk } = await startWorld(0);
   const lock = await clerk.lock('lock', { ttlMs: 6_000 });
   const jobs = queue<number, number>(clerk, 'jobs');
-  const [reloaded, stop] = [deferred<void>(), new AbortController()];
+  const [reloaded, stop] = [Promise.withResolvers<void>(), new AbortController()];
   const runs: number[] = [];
   const handler = async ({ data }: { data: number }): Promise<number> => {
     runs.push(data);

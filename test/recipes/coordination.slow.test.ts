@@ -1,7 +1,7 @@
 import { RateLimiterMemory, RateLimiterRes, RateLimiterUnion } from 'rate-limiter-flexible';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import type { Clerk } from '../../src/client/index.ts';
-import { deferred, Prng } from '../../src/lib/index.ts';
+import { Prng } from '../../src/lib/index.ts';
 import {
   type Held,
   once,
@@ -246,7 +246,7 @@ describe('schedule', () => {
 describe('semaphore', () => {
   test('any release admits the oldest waiter and no other', async () => {
     const clerk = newClerk();
-    const gates = Array.from({ length: 5 }, () => deferred<void>());
+    const gates = Array.from({ length: 5 }, () => Promise.withResolvers<void>());
     const started: number[] = [];
     const onLost = vi.fn();
     const calls: Promise<void>[] = [];
@@ -273,7 +273,7 @@ describe('semaphore', () => {
   test.each([2, 20])('with %i permits, a waiter reads only its predecessors', async (permits) => {
     const clerk = newClerk();
     const [range, watch] = [vi.spyOn(clerk, 'range'), vi.spyOn(clerk, 'watch')];
-    const gate = deferred<void>();
+    const gate = Promise.withResolvers<void>();
     const work = vi.fn(() => gate.promise);
     const calls = Array.from({ length: 60 }, () => semaphore(clerk, 's', work, { permits }));
     await untilKeys(clerk.within('semaphore/'), '', calls.length);

@@ -13,7 +13,7 @@ function upTo(length: number): number[] {
 
 async function idsIn(jobs: Queue, state: JobState): Promise<string[]> {
   const ids: string[] = [];
-  for (let page = await jobs.list(state, { limit: 2 }); ; ) {
+  for (let page = await jobs.list(state, { limit: 2 }); ;) {
     ids.push(...page.jobs.map(({ id }) => id));
     if (page.next === null) return ids;
     page = await jobs.list(state, { limit: 2, after: page.next });

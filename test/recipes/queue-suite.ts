@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { Clerk } from '../../src/client/index.ts';
 import { type JobHandler, type Queue, queue, type WorkOptions } from '../../src/recipes/index.ts';
@@ -338,7 +338,7 @@ export function queueSuite(fresh: () => Clerk): void {
       fc.record({ group, failures: fc.nat(2), children: fc.array(group, { maxLength: 3 }) }),
       { minLength: 1, maxLength: 12 },
     );
-    const property = fc.asyncProperty(plans, async (parents) => {
+    const property = fc.property(plans, async (parents) => {
       const clerk = fresh();
       const jobs = queue<{ failures: number; children: (string | null)[] }>(clerk, 'q');
       const named = (id: string, name: string | null) => ({

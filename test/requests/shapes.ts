@@ -31,11 +31,7 @@ export interface Shape {
 }
 
 export type Door =
-  | 'gRPC'
-  | 'JSON/1.1'
-  | 'JSON/2'
-  | 'WebSocket'
-  | `${'page' | 'fetch'}/${'1.1' | '2'}`;
+  'gRPC' | 'JSON/1.1' | 'JSON/2' | 'WebSocket' | `${'page' | 'fetch'}/${'1.1' | '2'}`;
 
 /** The paths of the routes for `fetch`, by their methods. */
 export const FETCH_PATHS = new Map<string, string>(

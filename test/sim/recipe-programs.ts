@@ -104,7 +104,7 @@ export const RECIPES: Readonly<Record<string, Program>> = {
     'ab',
     async ({ clerk, state }) => {
       const options = { ...LEASE, scope: () => 'ann', onError: () => {} };
-      for (let key = 0; key < ROUNDS; ) {
+      for (let key = 0; key < ROUNDS;) {
         const headers = { 'idempotency-key': `${key}` };
         const request = { method: 'POST', originalUrl: '/orders', headers, body: {} };
         const exchange = { what: 'expressOnce', request, options, earlier: {} };

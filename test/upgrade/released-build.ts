@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process';
-import { cpSync, existsSync, mkdirSync, readFileSync, symlinkSync } from 'node:fs';
+import { cpSync, mkdirSync, symlinkSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
@@ -8,9 +8,9 @@ const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const run = promisify(execFile);
 
 /**
- * Compiles a released commit into `directory` with the packages that are installed here; returns
- * the path of its `quorate` command.
- * @throws Error when this clone does not have the commit, or a package that the commit needs.
+ * Compiles a released commit into `directory` with the packages of its own lock file; returns the
+ * path of its `quorate` command.
+ * @throws Error when this clone does not have the commit.
  */
 export async function buildReleased(commit: string, directory: string): Promise<string> {
   const git = (...args: string[]) => run('git', args, { cwd: ROOT });
@@ -25,9 +25,8 @@ export async function buildReleased(commit: string, directory: string): Promise<
   const source = join(directory, 'released');
   mkdirSync(source);
   await run('tar', ['-xf', archive, '-C', source]);
-  checkPackages(commit, source);
-  linkPackages(source);
-  const tsc = join(ROOT, 'node_modules', 'typescript', 'bin', 'tsc');
+  await run('npm', ['ci', '--ignore-scripts', '--prefer-offline', '--no-audit'], { cwd: source });
+  const tsc = join(ROOT, 'node_modules', '@typescript', 'native', 'bin', 'tsc');
   const noTypes = ['--noCheck', '--declaration', 'false', '--declarationDir', 'null'];
   await run(process.execPath, [tsc, '-p', 'tsconfig.build.json', ...noTypes], { cwd: source });
   await run(process.execPath, [join(source, 'scripts', 'bundle.js')], { cwd: source });
@@ -41,19 +40,6 @@ export async function buildReleased(commit: string, directory: string): Promise<
 export function copyPresent(main: string, directory: string): string {
   const copy = join(directory, 'present');
   cpSync(join(dirname(main), '..', '..'), copy, { recursive: true });
-  linkPackages(copy);
+  symlinkSync(join(ROOT, 'node_modules'), join(copy, 'node_modules'));
   return join(copy, 'dist', 'cli', 'main.js');
-}
-
-/** A missing package would show only as a member that fails to start, or fails much later. */
-function checkPackages(commit: string, source: string): void {
-  const { dependencies } = JSON.parse(readFileSync(join(source, 'package.json'), 'utf8'));
-  const isMissing = (name: string): boolean => !existsSync(join(ROOT, 'node_modules', name));
-  const missing = Object.keys(dependencies).filter(isMissing);
-  if (missing.length === 0) return;
-  throw new Error(`release ${commit} needs ${missing.join(', ')}: keep them in devDependencies`);
-}
-
-function linkPackages(directory: string): void {
-  symlinkSync(join(ROOT, 'node_modules'), join(directory, 'node_modules'));
 }

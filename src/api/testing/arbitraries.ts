@@ -1,5 +1,5 @@
 /** Random values of every API type, for property tests (fast-check). */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   type Answer,
   type ChangeEvent,

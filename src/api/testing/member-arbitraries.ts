@@ -1,6 +1,6 @@
 /** Random members and member messages, for property tests (fast-check). */
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type {
   KnownMembers,
   MemberCommand,

@@ -3,7 +3,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
 import type { Mark } from '../../api/index.ts';
-import { deferred } from '../../lib/index.ts';
 import { type ServerOptions, SnapshotCheck } from '../../server/index.ts';
 import { Members } from '../../server/testing/members.ts';
 import { Archive } from '../archive.ts';
@@ -40,7 +39,7 @@ export async function oneMember(options: ServerOptions = {}) {
 /** Resolves when the backup has stored something. */
 export async function startBackup(options: BackupOptions, limits: Partial<RunLimits> = {}) {
   const abort = new AbortController();
-  const stored = deferred<unknown>();
+  const stored = Promise.withResolvers<unknown>();
   const lines: string[] = [];
   const say = (line: string): void => void lines.push(line);
   const own = { signal: abort.signal, onStored: stored.resolve, log: { info: say, warn: say } };

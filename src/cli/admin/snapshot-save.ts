@@ -1,6 +1,5 @@
 import type { Command } from 'commander';
 import { fetchSnapshot, KvError } from '../../client/index.ts';
-import { deferred } from '../../lib/index.ts';
 import type { SnapshotSummary } from '../../server/internal.ts';
 import {
   type ClientFlags,
@@ -75,7 +74,7 @@ async function receive(
   options: Parameters<typeof fetchSnapshot>[0],
 ): Promise<SnapshotSummary> {
   const progress = showProgress('saving');
-  const { promise: stopped, reject } = deferred<never>();
+  const { promise: stopped, reject } = Promise.withResolvers<never>();
   stopped.catch(() => {}); // it may reject while no write awaits it
   const stop = (): void => reject(new CliError(EXIT.interrupted, 'interrupted'));
   options.signal?.addEventListener('abort', stop);

@@ -33,7 +33,7 @@ export class Flow {
     this.#source = source;
     this.#sink = sink;
     this.#owner = owner;
-    source.on('data', (bytes) => this.#take(bytes));
+    source.on('data', (bytes: Buffer) => this.#take(bytes));
     source.on('end', () => {
       this.#sourceEnded = true;
       this.#deliver();

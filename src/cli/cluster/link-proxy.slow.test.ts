@@ -102,7 +102,7 @@ describe('a link', () => {
     const socket = await dial();
     let received = 0;
     const all = new Promise<void>((resolve) => {
-      socket.on('data', (bytes) => {
+      socket.on('data', (bytes: Buffer) => {
         received += bytes.filter((byte) => byte === 0x61).length;
         if (received === total) resolve();
       });

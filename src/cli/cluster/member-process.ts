@@ -1,7 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, fstatSync, openSync, readSync, rmSync, writeFileSync } from 'node:fs';
 import type { MemberStatus } from '../../api/index.ts';
-import { type Deferred, deferred } from '../../lib/index.ts';
 import { CONTROLLED, isMemberMessage, type MemberMessage, type ParentMessage } from './control.ts';
 
 /** How long a member may take to stop by itself before it is killed, milliseconds. */
@@ -30,10 +29,10 @@ export interface MemberExit {
 /** One run of a member's process. */
 interface Run {
   readonly child: ChildProcess;
-  readonly listening: Deferred<void>;
-  readonly ready: Deferred<void>;
+  readonly listening: PromiseWithResolvers<void>;
+  readonly ready: PromiseWithResolvers<void>;
   readonly exited: Promise<MemberExit>;
-  readonly questions: Map<number, Deferred<MemberStatus>>;
+  readonly questions: Map<number, PromiseWithResolvers<MemberStatus>>;
   isRemoved: boolean;
 }
 
@@ -114,7 +113,7 @@ export class MemberProcess {
   async status(timeoutMs = 2_000): Promise<MemberStatus> {
     const { child, questions } = this.#current();
     const requestId = ++this.#requestId;
-    const answer = deferred<MemberStatus>();
+    const answer = Promise.withResolvers<MemberStatus>();
     questions.set(requestId, answer);
     const timer = setTimeout(
       () =>
@@ -175,8 +174,8 @@ export class MemberProcess {
     closeSync(logFd);
     const run: Run = {
       child,
-      listening: deferred(),
-      ready: deferred(),
+      listening: Promise.withResolvers(),
+      ready: Promise.withResolvers(),
       exited: exitOf(child),
       questions: new Map(),
       isRemoved: false,

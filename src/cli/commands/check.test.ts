@@ -1,3 +1,4 @@
+import type { Stats } from 'node:fs';
 import promises, { link, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
@@ -62,7 +63,8 @@ test('is drawn over a file whose 64-bit number is next to that of the history', 
   const { stat } = promises;
   const spy = vi.spyOn(promises, 'stat').mockImplementation(async (path, options) => {
     const ino = 2n ** 60n + (path === page ? 1n : 0n);
-    return Object.assign(await stat(path, options), { ino: options?.bigint ? ino : Number(ino) });
+    const found = (await stat(path, options)) as Stats;
+    return Object.assign(found, { ino: options?.bigint ? ino : Number(ino) });
   });
   syncBuiltinESMExports();
   onTestFinished(() => {

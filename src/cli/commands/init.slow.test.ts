@@ -11,7 +11,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { checkOptions } from '../../server/internal.ts';
@@ -296,7 +296,7 @@ test('every name that --user accepts survives --renew', async () => {
     }
   });
   const lists = fc.uniqueArray(name, { minLength: 10, maxLength: 10 });
-  const property = fc.asyncProperty(lists, async (names) => {
+  const property = fc.property(lists, async (names) => {
     await expectRenewed(mkdtempSync(join(root, 'c')), names);
   });
   await fc.assert(property, { numRuns: 5, endOnFailure: true });

@@ -217,7 +217,7 @@ function jobsCommand(host: Host): Command {
       const jobs: ListedJob[] = [];
       await inQueue({ name, flags, host }, async (source, calls, clerk) => {
         const options = { ...calls, limit: PAGE_JOBS, newestFirst: flags.newestFirst === true };
-        for (let from = {}; jobs.length <= limit; ) {
+        for (let from = {}; jobs.length <= limit;) {
           const page = await source.list(state, { ...options, ...from });
           jobs.push(...(await withProgress(clerk, new Keys(name), page.jobs, calls)));
           if (page.next === null) return;

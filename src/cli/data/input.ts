@@ -30,7 +30,7 @@ export async function openInput(path: string, host: Host): Promise<Input> {
     name,
     bytes: size,
     async *chunks(onProgress) {
-      for (let at = 0; at < size; ) {
+      for (let at = 0; at < size;) {
         if (host.signal.aborted) throw new CliError(EXIT.interrupted, 'interrupted');
         const chunk = Buffer.allocUnsafe(CHUNK_BYTES);
         const { bytesRead } = await attempt(() => file.read(chunk, 0, CHUNK_BYTES, at));

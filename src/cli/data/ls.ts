@@ -57,7 +57,7 @@ async function* itemsOf(
   options: CallOptions & { readonly revision?: number },
 ): AsyncGenerator<Item[]> {
   const page = { ...options, as: 'bytes', keysOnly: true, limit: PAGE_KEYS } as const;
-  for (let from: Uint8Array | null = prefix; from !== null; ) {
+  for (let from: Uint8Array | null = prefix; from !== null;) {
     const items: Item[] = [];
     let keys = 0;
     for await (const { key } of clerk.scan({ prefix, from }, page)) {

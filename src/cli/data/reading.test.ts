@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { fetchKeyHistory } from '../../client/index.ts';
 import { slow } from '../../io/testing/tiers.ts';
@@ -75,11 +75,11 @@ slow('every command works within the rights of a user, and not outside', async (
   expect((await fetchKeyHistory(ann, 'ann/k', { revision: 2, sub: 0 })).versions).toEqual([]);
 });
 
-test('no bytes that are shown can act on a terminal', () => {
+test('no bytes that are shown can act on a terminal', async () => {
   const unit = fc.constantFrom(...'a\x1b\x9b\r\u202e😀');
   const text = fc.string({ unit }).map((each) => Buffer.from(each));
   const property = fc.property(fc.oneof(text, fc.uint8Array()), (bytes) => {
     expect(shown(bytes) + brief(bytes, 5)).not.toMatch(/[\p{Cc}\p{Cf}\ufffd]/u);
   });
-  fc.assert(property);
+  await fc.assert(property);
 });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { start } from '../../../test/recipes/queue-suite.ts';
 import { prefixRange } from '../../api/index.ts';
@@ -23,7 +23,7 @@ test('after an undo of any deletion in a queue, each job commits once, in order'
   const { clerk: root, quorate } = await openCluster();
   const parts = fc.subarray(['busy/', 'id/', 'later/', 'line/', 'ready/', ''], { minLength: 1 });
   let shops = 0;
-  const property = fc.asyncProperty(parts, fc.boolean(), async (deleted, goesOn) => {
+  const property = fc.property(parts, fc.boolean(), async (deleted, goesOn) => {
     const namespace = `shop${shops++}:`;
     const clerk = root.within(namespace);
     const jobs = queue(clerk, 'pay');

@@ -1,6 +1,6 @@
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, onTestFinished, test } from 'vitest';
 import { API_LIMITS } from '../../api/index.ts';
 import { changeQuota } from '../../client/index.ts';
@@ -168,7 +168,7 @@ test('an import finds the current values of its keys among other keys', async ()
   const calls = { timeoutMs: 30_000, signal: new AbortController().signal };
   const all = [...'abcdefghij'];
   const wanted = fc.oneof(fc.subarray(all), fc.shuffledSubarray(all));
-  const property = fc.asyncProperty(wanted, async (names) => {
+  const property = fc.property(wanted, async (names) => {
     const keys = names.map((name) => Buffer.from(name));
     const found = await currentEntries(clerk, keys, calls);
     const values = found.map((entry) => entry && String(Buffer.from(entry.value)));

@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { connect, createServer } from 'node:http2';
+import { connect, createServer, type ServerHttp2Stream } from 'node:http2';
 import type { AddressInfo } from 'node:net';
 import { afterEach, describe, expect, onTestFinished, test } from 'vitest';
 import { fetchMembers } from '../../client/index.ts';
@@ -42,7 +42,7 @@ async function doctor(endpoints: string): Promise<{ code: number; output: string
 /** A proxy that speaks only HTTP/2, and passes the paths with this prefix. */
 async function grpcProxy(url: string, prefix: string): Promise<string> {
   const member = connect(url);
-  const proxy = createServer().on('stream', (front, headers) => {
+  const proxy = createServer().on('stream', (front: ServerHttp2Stream, headers) => {
     if (!headers[':path']?.startsWith(prefix)) {
       return front.resume().respond({ ':status': 415 }, { endStream: true });
     }

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { sampled } from '../../io/testing/tiers.ts';
 import { isDump, readDump } from './dump.ts';
@@ -36,7 +36,7 @@ test.each(Object.entries(DUMPS))('a dump of %s is read whole, or refused', async
   const text = fc.string({ unit: fc.constantFrom(...'a{}[]"\\,\né😀') });
   const pairs = fc.array(fc.tuple(text, text), { minLength: 1 });
   const sizes = [fc.nat(2), fc.integer({ min: 2, max: 50 }), fc.nat()] as const;
-  const property = fc.asyncProperty(pairs, ...sizes, async (wanted, indent, chunkBytes, cut) => {
+  const property = fc.property(pairs, ...sizes, async (wanted, indent, chunkBytes, cut) => {
     const file = JSON.stringify(dumpOf(wanted), null, indent).replaceAll('\n', '\r\n');
     expect(await isDump([Buffer.from(file)])).toBe(true);
     expect(await read(`${file}\n${file}`, chunkBytes)).toEqual([...wanted, ...wanted]);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { sampled, some } from '../../io/testing/tiers.ts';
@@ -72,7 +72,7 @@ describe.each(NAMES)('%s', (format) => {
   test('returns what was written, however an editor saves it', async () => {
     const how = [fc.constantFrom(...SAVED), fc.integer({ min: 20, max: 300 })] as const;
     await fc.assert(
-      fc.asyncProperty(anyItems(format), ...how, async (items, save, chunkBytes) => {
+      fc.property(anyItems(format), ...how, async (items, save, chunkBytes) => {
         const text = write(format, items);
         expect(text).not.toMatch(/(?![\n\t])\p{Cc}/u);
         const found = await read(format, save(text), chunkBytes);
@@ -94,7 +94,7 @@ describe.each(NAMES)('%s', (format) => {
   test('reads a damaged file, or names one of its lines', async () => {
     const file = write(format, itemsOf(Object.entries({ a: "it's", 'b/c': '1\n2', 'b/d': 'x' })));
     const edit = fc.tuple(fc.nat(file.length), fc.nat(4), fc.oneof(TRICKY, TEXT, fc.uint8Array()));
-    const property = fc.asyncProperty(fc.array(edit, { maxLength: 3 }), async (edits) => {
+    const property = fc.property(fc.array(edit, { maxLength: 3 }), async (edits) => {
       let bytes = Buffer.from(file);
       for (const [at, cut, added] of edits) {
         bytes = Buffer.concat([

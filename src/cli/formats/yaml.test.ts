@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { parse, stringify } from 'yaml';
 import { sampled, slow } from '../../io/testing/tiers.ts';
@@ -28,7 +28,7 @@ test.each([
   expect(JSON.parse(String(jsonOf(text, 1)))).toEqual(parse(text));
 });
 
-slow('a file reads the same in pieces of any size, also a damaged one', () => {
+slow('a file reads the same in pieces of any size, also a damaged one', async () => {
   const odd = fc.constantFrom(
     '\n',
     '\n# c\n',
@@ -49,5 +49,5 @@ slow('a file reads the same in pieces of any size, also a damaged one', () => {
     expect(jsonOf(text, 1 + size), text).toBe(jsonOf(text, Infinity));
     if (changes.length === 0) expect(jsonOf(text, 1 + size)).toContain('"x":3,"z":4,"y":2');
   });
-  fc.assert(property, RUNS);
+  await fc.assert(property, RUNS);
 });

@@ -2,7 +2,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { encodeCommand } from '../../api/index.ts';
 import { silentLog, systemClock, systemDisk } from '../../io/index.ts';
 import { put } from '../../kv/testing/harness.ts';
-import { assert, deferred } from '../../lib/index.ts';
+import { assert } from '../../lib/index.ts';
 import { confOfVoters } from '../../member/index.ts';
 import { encodeBatch } from '../../replica/batch.ts';
 import { readMembership } from '../../server/internal.ts';
@@ -23,7 +23,7 @@ async function lostMajority(): Promise<{ members: Members; first: number; last: 
   const directory = members.directory('m1');
   const identity = await readMembership(systemDisk, directory);
   assert(identity !== null, 'the member has no data');
-  const appended = deferred<void>();
+  const appended = Promise.withResolvers<void>();
   const io = { disk: systemDisk, clock: systemClock, log: silentLog };
   const confState = confOfVoters([identity.memberId]);
   const wal = await openWal({ ...io, directory, identity, confState, onFailure: appended.reject });

@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process';
 import { dirname } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, inject, test } from 'vitest';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { slow } from '../../io/testing/tiers.ts';
@@ -30,10 +30,10 @@ function startedSeconds(
   return started;
 }
 
-slow('a busy process always collects before V8 would force it, and never needlessly', () => {
+slow('a busy process always collects before V8 would force it, and never needlessly', async () => {
   const random = fc.double({ min: 0, max: 1, maxExcluded: true, noNaN: true });
   const ownSeconds = fc.array(fc.integer({ min: 1, max: 999 }), { maxLength: 20 });
-  fc.assert(
+  await fc.assert(
     fc.property(random, ownSeconds, (drawn, own) => {
       const started = startedSeconds(0.2, drawn, own);
       const before = (second: number): number =>

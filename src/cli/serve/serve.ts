@@ -62,7 +62,7 @@ async function serve(command: ServeArguments, host: Host): Promise<ExitCode> {
   );
   const { processLog } = await import('./log.ts');
   const { logPlaces } = await import('./log-outputs.ts');
-  const { endOfLifeWarning, guardProcess } = await import('../runtime.ts');
+  const { guardProcess } = await import('../runtime.ts');
   const { letHeapGrow } = await import('./heap-growth.ts');
   const { collectRegularly } = await import('./regular-collections.ts');
   const { returnFreedMemory } = await import('./freed-memory.ts');
@@ -76,8 +76,6 @@ async function serve(command: ServeArguments, host: Host): Promise<ExitCode> {
   limitYoungGeneration();
   collectRegularly();
   for (const warning of resolved.warnings) log.warn(warning);
-  const endOfLife = endOfLifeWarning(process.version, Date.now());
-  if (endOfLife !== null) log.warn(endOfLife);
 
   const { auditOptions } = await import('./audit-output.ts');
   const { heedSignals } = await import('./signals.ts');

@@ -5,7 +5,7 @@ import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8';
 const GROWING_BYTES_MAX = 9 * 1024 * 1024;
 
 /**
- * Stops the growth of V8's young generation at about 16 MiB. Under any steady load, Node 24 lets it
+ * Stops the growth of V8's young generation at about 16 MiB. Under any steady load, Node lets it
  * reach 128 MiB. V8 reads its maximum only at the start, but its growth factor at each growth.
  * Call this only in our own process. It does nothing if the user has set a flag for semi-spaces.
  */

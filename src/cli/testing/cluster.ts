@@ -2,7 +2,6 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fetchMembers } from '../../client/index.ts';
-import { deferred } from '../../lib/index.ts';
 import { findFreePorts, type MemberExit, type MemberProcess } from '../cluster/index.ts';
 import { ProcessCluster, type ProcessClusterOptions } from '../cluster/process-cluster.ts';
 import { eventually, quorateCommand } from './process.ts';
@@ -25,7 +24,7 @@ export interface Place {
 
 /** The tests' rig of real processes. `close` also removes its directory. */
 export class TestCluster extends ProcessCluster {
-  readonly #exits = new Map<string, ReturnType<typeof deferred<MemberExit>>>();
+  readonly #exits = new Map<string, ReturnType<typeof Promise.withResolvers<MemberExit>>>();
 
   private constructor(options: Options) {
     super({
@@ -92,7 +91,7 @@ export class TestCluster extends ProcessCluster {
       peerUrl: `${HOST}:${ports?.peer}`,
       process: this.member(name),
       get exited() {
-        const exit = exits.get(name) ?? deferred<MemberExit>();
+        const exit = exits.get(name) ?? Promise.withResolvers<MemberExit>();
         exits.set(name, exit);
         return exit.promise;
       },

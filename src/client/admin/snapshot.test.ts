@@ -3,7 +3,6 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { SNAPSHOT_CHUNK, SNAPSHOT_REQUEST } from '../../api/index.ts';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { slow } from '../../io/testing/tiers.ts';
-import { deferred } from '../../lib/index.ts';
 import { FrameReader, frameOf } from '../connection/grpc-frames.ts';
 import { GrpcServer } from '../testing/grpc-server.ts';
 import { type FetchSnapshotOptions, fetchSnapshot } from './snapshot.ts';
@@ -61,7 +60,7 @@ function fetching(options: Partial<FetchSnapshotOptions> = {}): ReturnType<typeo
 
 describe('a snapshot that is fetched', () => {
   it('comes in order and whole, and says what was asked', async () => {
-    const asked = deferred<boolean>();
+    const asked = Promise.withResolvers<boolean>();
     await serve((stream) => {
       const frames = new FrameReader(1_000);
       stream.on('data', (bytes: Uint8Array) => {
@@ -84,7 +83,7 @@ describe('a snapshot that is fetched', () => {
 
   slow('holds the member back while nobody takes it', async () => {
     const chunks = 100;
-    const blocked = deferred<number>();
+    const blocked = Promise.withResolvers<number>();
     await serve((stream) => {
       let n = 0;
       let idle: NodeJS.Timeout | null = null;

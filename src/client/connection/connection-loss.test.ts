@@ -4,7 +4,6 @@ import { afterEach, describe, expect, it } from 'vitest';
 import type { KvError } from '../../api/index.ts';
 import { systemClock, systemRandom } from '../../io/index.ts';
 import { slow } from '../../io/testing/tiers.ts';
-import { deferred } from '../../lib/index.ts';
 import { changeMembers } from '../admin/members.ts';
 import { fetchSnapshot } from '../admin/snapshot.ts';
 import { etcdChannels } from '../on-etcd/index.ts';
@@ -157,7 +156,7 @@ describe('a change', () => {
 
   slow('does not reach a member whose greeting is lost', async () => {
     const received: Uint8Array[] = [];
-    const left = deferred<void>();
+    const left = Promise.withResolvers<void>();
     const member = await GrpcServer.start((stream) => {
       stream.on('data', (bytes: Uint8Array) => received.push(bytes)).on('close', left.resolve);
     });

@@ -9,8 +9,7 @@ export type Secret = string | (() => string | Promise<string>);
 
 /** A user and password, or a token obtained elsewhere. */
 export type ClerkAuth =
-  | { readonly user: string; readonly password: Secret }
-  | { readonly token: Secret };
+  { readonly user: string; readonly password: Secret } | { readonly token: Secret };
 
 /** True if the member requires a login, or a new one. */
 export function wantsLogin(code: ErrorCode): boolean {

@@ -5,7 +5,6 @@ import { systemClock } from '../../io/index.ts';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { Relay } from '../../io/testing/relay.ts';
 import { slow } from '../../io/testing/tiers.ts';
-import { deferred } from '../../lib/index.ts';
 import { Clerk } from '../clerk.ts';
 import { CLERK_LIMITS } from '../limits.ts';
 import { GrpcServer, STATUS } from '../testing/grpc-server.ts';
@@ -33,7 +32,7 @@ async function clerkOf(server: GrpcServer, session?: string): Promise<Clerk> {
 
 /** Opens a channel and returns the error that it ends with. */
 async function endOf(address: string): Promise<KvError> {
-  const end = deferred<KvError>();
+  const end = Promise.withResolvers<KvError>();
   const channel = grpcChannels(systemClock).open(parseEndpoint(address), {
     onHello: () => {},
     onReplies: () => {},
@@ -185,7 +184,7 @@ describe('a channel ends with an error that names endpoint and reason', () => {
     const relay = await Relay.start(server.address);
     closers.push(() => relay.close());
     const clock = new ManualClock();
-    const hello = deferred<void>();
+    const hello = Promise.withResolvers<void>();
     const seen: KvError[] = [];
     const channel = grpcChannels(clock).open(parseEndpoint(relay.address), {
       onHello: () => hello.resolve(),
@@ -229,7 +228,7 @@ describe('a closed channel', () => {
       },
     };
     for (const state of ['connecting', 'hello', 'asked']) {
-      const hello = deferred<void>();
+      const hello = Promise.withResolvers<void>();
       let isClosed = false;
       const channel = grpcChannels(systemClock).open(parseEndpoint(server.address), {
         onHello: () => (isClosed ? seen.push('hello') : hello.resolve()),

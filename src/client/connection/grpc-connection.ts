@@ -174,7 +174,7 @@ export class GrpcConnection {
     this.#pingTimer?.cancel();
     this.#ping.stop();
     this.#dialled.socket.destroy();
-    // Node 20 can corrupt its heap if a session is destroyed while it reads a frame.
+    // The session may be reading a frame now, and Node has corrupted its heap in that case.
     setImmediate(() => this.#session.destroy());
   }
 

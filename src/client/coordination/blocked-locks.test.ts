@@ -2,7 +2,6 @@ import { expect, test } from 'vitest';
 import { sleep } from '../../io/index.ts';
 import { slow, some } from '../../io/testing/tiers.ts';
 import { collectFirstWarnings } from '../../io/testing/warnings.ts';
-import { deferred } from '../../lib/index.ts';
 import { once, semaphore, withLock } from '../../recipes/index.ts';
 import type { Clerk } from '../index.ts';
 import { MachineWorld } from '../testing/machine-world.ts';
@@ -75,7 +74,7 @@ some.each<[Kind, Kind]>([
 
 test('a nested call goes on if the work ends first, or if it has a waitMs', async () => {
   const { clerk, hold, wait, ends } = await scene();
-  const loose = deferred<unknown>();
+  const loose = Promise.withResolvers<unknown>();
   const outer = hold('withLock', 'a', () => {
     hold('withLock', 'a', () => wait(0)).then(loose.resolve, loose.reject);
     return wait(0.5);

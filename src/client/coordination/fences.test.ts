@@ -1,5 +1,4 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { deferred } from '../../lib/index.ts';
 import { batch, once, queue, semaphore, whileLeader, withLock } from '../../recipes/index.ts';
 import { BatchWorld, upTo } from '../../recipes/testing/batch-world.ts';
 import type { Clerk, KvError } from '../index.ts';
@@ -98,7 +97,7 @@ test.each([
   [true, 'LEASE_LOST'],
 ])('a branch that outlives its work (lost: %s) ends as %s', async (isLost, end) => {
   const { world, clerk, breakLock } = await scene();
-  const later = deferred<void>();
+  const later = Promise.withResolvers<void>();
   const work = async () => {
     const branch = later.promise
       .then(() => clerk.put('k', '2'))
@@ -116,7 +115,11 @@ test.each([
 
 test('other clerks, other callers, inner locks and a worker stay free after a loss', async () => {
   const { world, clerk, other, breakLock } = await scene();
-  const [jobs, stop, isLost] = [queue(clerk, 'q'), new AbortController(), deferred<void>()];
+  const [jobs, stop, isLost] = [
+    queue(clerk, 'q'),
+    new AbortController(),
+    Promise.withResolvers<void>(),
+  ];
   const beside = isLost.promise.then(() => clerk.increment('n'));
   const work = async (): Promise<void> => {
     const worker = jobs.work(async () => void (await clerk.increment('n')), {
@@ -140,7 +143,7 @@ test.each([{}, { deduplication: { id: 'd', replace: true } }])(
   'an add with %j needs its own lock, and no other',
   async (options) => {
     const { world, clerk, breakLock } = await scene();
-    const [jobs, isLost] = [queue(clerk, 'q'), deferred<void>()];
+    const [jobs, isLost] = [queue(clerk, 'q'), Promise.withResolvers<void>()];
     const add = () =>
       jobs.add('', options).then(
         () => 'ran',
@@ -203,7 +206,7 @@ test.each([
   ['still runs', 'LEASE_LOST'],
 ])('a new hold that lost work has begun, which %s, ends as %s', async (state, end) => {
   const { world, clerk, breakLock } = await scene();
-  const later = deferred<void>();
+  const later = Promise.withResolvers<void>();
   const turn = () => withLock(clerk, 'lock', () => clerk.put('k', '2').then(() => 'stored'));
   const work = async () => {
     const next = later.promise.then(turn).catch(({ code }: KvError) => code);
@@ -238,7 +241,7 @@ test.each([
   async (loses, end) => {
     const { world, clerk, other, breakLock } = await scene();
     const map = await world.run(clerk.follow('flag'));
-    const ends = deferred<string>();
+    const ends = Promise.withResolvers<string>();
     const write = () => clerk.increment('k').then(() => 'ran');
     const removed = (): void => ends.resolve('removed');
     const work = async (): Promise<void> => {

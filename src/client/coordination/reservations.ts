@@ -1,6 +1,5 @@
 import { type KeyRange, overlaps } from '../../api/index.ts';
 import type { Clock } from '../../io/index.ts';
-import { deferred } from '../../lib/index.ts';
 import { CLERK_LIMITS } from '../limits.ts';
 
 /** The keys that one run of a transaction expects to read. They include their namespace. */
@@ -27,7 +26,7 @@ export class Reservations {
   add(clock: Clock, ranges: readonly KeyRange[], runMs: number): Reservation | null {
     const { reservationsMax, turnSlackMs, timeoutMsMax } = CLERK_LIMITS;
     if (this.#all.size >= reservationsMax) return null;
-    const { promise: ended, resolve } = deferred<void>();
+    const { promise: ended, resolve } = Promise.withResolvers<void>();
     const end = (): void => {
       timer.cancel();
       this.#all.delete(reservation);

@@ -1,5 +1,5 @@
 import { type Clock, onAbort, type Timer } from '../../io/index.ts';
-import { type Deferred, deferred, firstOf } from '../../lib/index.ts';
+import { firstOf } from '../../lib/index.ts';
 import { CLERK_LIMITS } from '../limits.ts';
 
 /*
@@ -34,7 +34,7 @@ export class Turn {
   readonly #runMs: number;
   /** The commits of its direct predecessors, once all have ended. */
   readonly #ahead: Promise<(Commit | null)[]>;
-  readonly #ended: Deferred<Commit | null> = deferred();
+  readonly #ended: PromiseWithResolvers<Commit | null> = Promise.withResolvers();
   #timer: Timer | null = null;
   #isOver = false;
 
@@ -68,7 +68,7 @@ export class Turn {
   ): Promise<Commit | null> {
     const core = this.#core;
     if (signal?.aborted === true || core.isClosed) return null;
-    const left = deferred<[]>();
+    const left = Promise.withResolvers<[]>();
     const leave = (): void => left.resolve([]);
     const timer =
       limitMs === null

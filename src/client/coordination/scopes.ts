@@ -1,6 +1,5 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { type Compare, KvError } from '../../api/index.ts';
-import { isWorkerd } from '../on-fetch/workerd.ts';
 import type { Waiters } from './waiters.ts';
 
 /*
@@ -68,22 +67,6 @@ const scoped = new WeakSet<object>();
 const locks = new WeakMap<object, Entered>();
 /** It stays 0 in a process without jobs. */
 let serial = 0;
-/** True once a job may rely on a scope that `trackScopes` does not cover. */
-let isInUse = false;
-/** The calls of `trackScopes` that have not ended. */
-let tracked = 0;
-
-/**
- * Records scopes in a process without jobs too, until the result is called. The storage is off
- * otherwise, because it slows every promise on Node 20 and 22.
- */
-export function trackScopes(): () => void {
-  tracked++;
-  return () => {
-    // A Cloudflare Worker lacks `disable`.
-    if (--tracked === 0 && !isInUse && !isWorkerd()) storage.disable();
-  };
-}
 
 /** Returns the argument for `scopesSince`. A lock around a whole worker is not a handler's lock. */
 export function markScopes(): number {
@@ -96,15 +79,13 @@ export function scopesSince(mark: number): Scope[] {
 }
 
 export function runInScope<T>(scope: Scope, work: () => T): T {
-  if (serial === 0 && tracked === 0) return work();
-  isInUse ||= serial > 0;
   if (scope.key !== null) scoped.add(scope.key);
   return storage.run(contextWith({ scope, serial }), work);
 }
 
 /**
- * Call `trackScopes` first. The new hold drops the fences of work that has ended. Otherwise one
- * loss would stop every later turn of a loop whose work plans the next turn.
+ * The new hold drops the fences of work that has ended. Otherwise one loss would stop every later
+ * turn of a loop whose work plans the next turn.
  */
 export function runBehind<T>(fence: Fence, work: () => T): T {
   const outer = enclosingFences().filter(({ isOpen }) => isOpen);
@@ -114,7 +95,7 @@ export function runBehind<T>(fence: Fence, work: () => T): T {
   );
 }
 
-/** Runs a job's handler. Call `trackScopes` first. */
+/** Runs a job's handler. */
 export function runAsOwner<T>(owner: object, work: () => T): T {
   return storage.run({ ...(storage.getStore() ?? OUTSIDE), owner }, work);
 }
@@ -138,7 +119,7 @@ export function keepFences(): <T>(work: () => T) => T {
 
 /** Outermost first. The fence of a lost key outlasts its work, because parts of that may go on. */
 export function enclosingFences(): readonly Fence[] {
-  const { fences } = (tracked > 0 && storage.getStore()) || OUTSIDE;
+  const { fences } = storage.getStore() ?? OUTSIDE;
   return fences.every(isInForce) ? fences : fences.filter(isInForce);
 }
 
@@ -164,7 +145,6 @@ export function enterLock<Key extends HeldKey | null>(
   acquiring: Promise<Key>,
 ): Promise<Key> {
   if (serial === 0) return acquiring;
-  isInUse = true;
   let isAcquiring = true;
   const isOpen = (): boolean =>
     scope.key === null ? isAcquiring : core.waiters.held.has(scope.key);

@@ -81,7 +81,7 @@ function isBlocked(first: Wait, held: Waiters['held']): boolean {
   let stuck = [...held.keys()];
   const isStuck = ({ isAwaited, permits }: Wait): boolean =>
     stuck.filter(({ fullKey }) => isAwaited(fullKey)).length >= permits;
-  for (let before = -1; before !== stuck.length; ) {
+  for (let before = -1; before !== stuck.length;) {
     before = stuck.length;
     stuck = stuck.filter((key) => [...(waitsOf.get(key) ?? [])].some(isStuck));
   }

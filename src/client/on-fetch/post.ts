@@ -5,7 +5,7 @@ import {
   FRAME_KINDS,
 } from '../../api/index.ts';
 import { type Clock, onAbort } from '../../io/index.ts';
-import { DecodeError, deferred } from '../../lib/index.ts';
+import { DecodeError } from '../../lib/index.ts';
 import { FrameError, FrameReader } from '../connection/grpc-frames.ts';
 import { SilenceDetector } from '../connection/silence.ts';
 import { type Failure, type FetchResponse, foreignAnswer, lossBy } from './failures.ts';
@@ -50,7 +50,7 @@ export async function send(post: Post, io: PostIo): Promise<Failure | null> {
   if (post.signal.aborted) return CANCELLED;
   const stop = new AbortController();
   // A user's function may ignore the signal.
-  const end = deferred<Failure | null>();
+  const end = Promise.withResolvers<Failure | null>();
   const silence = new SilenceDetector(io.clock, {
     allowedMs: () => post.allowedMs,
     onSilent: (ms) => end.resolve({ type: 'silence', said: `no answer within ${ms} ms` }),

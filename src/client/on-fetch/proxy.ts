@@ -7,7 +7,7 @@ import {
   type Hello,
 } from '../../api/index.ts';
 import { onAbort } from '../../io/index.ts';
-import { DecodeError, deferred, EMPTY_BYTES } from '../../lib/index.ts';
+import { DecodeError, EMPTY_BYTES } from '../../lib/index.ts';
 import { wantsLogin } from '../connection/credentials.ts';
 import { authorityOf, type Endpoint, endpointText } from '../connection/endpoint.ts';
 import type { LoginCall } from '../connection/grpc-connection.ts';
@@ -135,7 +135,7 @@ export class ProxyClient {
   }
 
   async #logIn(signal: AbortSignal): Promise<string | null> {
-    const { promise, resolve: onToken, reject: onFail } = deferred<string | null>();
+    const { promise, resolve: onToken, reject: onFail } = Promise.withResolvers<string | null>();
     const cancel = withToken(this.#endpoint, this.#io, { onToken, onFail, onProgress() {} });
     const forgetSignal = onAbort(signal, () => {
       cancel?.();

@@ -1,6 +1,5 @@
 import type { KvError } from '../../api/index.ts';
 import { type Clock, onAbort } from '../../io/index.ts';
-import { deferred } from '../../lib/index.ts';
 import { SharedDeadline } from './deadline.ts';
 
 /** Why a caller stops waiting. */
@@ -32,7 +31,7 @@ export class Call<T> {
 
   /** `onGiveUp` lets the owner drop the call, and returns the error for the caller. */
   constructor(patience: Patience, onGiveUp: (reason: GiveUpReason) => KvError) {
-    const { promise, resolve, reject } = deferred<T>();
+    const { promise, resolve, reject } = Promise.withResolvers<T>();
     this.promise = promise;
     this.#resolve = resolve;
     this.#reject = reject;

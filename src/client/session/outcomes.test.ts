@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { encodeAnswer, errorAnswer, KvError } from '../../api/index.ts';
 import { sampled, slow } from '../../io/testing/tiers.ts';
@@ -15,7 +15,7 @@ const write = fc.record({
 });
 
 slow('a successor hears the truth about each error and each seq', async () => {
-  const property = fc.asyncProperty(fc.array(write, { maxLength: 8 }), async (writes) => {
+  const property = fc.property(fc.array(write, { maxLength: 8 }), async (writes) => {
     const world = new MachineWorld();
     let clerk = await world.clerk(NAMED);
     const errors = new Map<string, KvError>();

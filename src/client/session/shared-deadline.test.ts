@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { SharedDeadline } from './deadline.ts';
@@ -11,8 +11,8 @@ const plans = fc.array(
   }),
 );
 
-test('calls that share a timer each end within a millisecond of their own deadline', () => {
-  fc.assert(
+test('calls that share a timer each end within a millisecond of their own deadline', async () => {
+  await fc.assert(
     fc.property(plans, (calls) => {
       const clock = new ManualClock();
       const earlyMs: number[] = [];

@@ -49,7 +49,7 @@ export class TurnRequests {
     const timeoutMs = checkTimeout(options.timeoutMs ?? requestTimeoutMs, 'timeoutMs');
     const stalledMs = stalls.fromNow();
     this.#isInLine = true;
-    for (let restMs = timeoutMs; ; ) {
+    for (let restMs = timeoutMs; ;) {
       const ended = await new Promise<{ commit: T | null } | null>((resolve, reject) => {
         const timer = setDeadline(clock, restMs, () => resolve(null));
         turn.then((commit) => resolve({ commit }), reject).finally(() => timer.cancel());

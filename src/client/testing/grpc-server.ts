@@ -37,7 +37,7 @@ export class GrpcServer {
     const server = http2.createServer();
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
     const started = new GrpcServer(server);
-    server.on('stream', (stream, headers) => {
+    server.on('stream', (stream: http2.ServerHttp2Stream, headers) => {
       // A client that leaves resets its streams: that is no fault of this server.
       stream.on('error', (error) => server.emit('streamError', error));
       if (handle !== undefined) handle(stream, headers);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { sampled, slow } from '../../io/testing/tiers.ts';
 import { hex } from '../../lib/index.ts';
@@ -50,13 +50,13 @@ describe('the Huffman code', () => {
     }
   });
 
-  test('decodes long texts of any bytes', () => {
+  test('decodes long texts of any bytes', async () => {
     const check = fc.property(fc.array(fc.nat(255), { maxLength: 3000 }), (codes) => {
       const text = codes.map((code) => String.fromCharCode(code)).join('');
       const bytes = huffman(text);
       expect(huffmanDecode(bytes, 0, bytes.length)).toBe(text);
     });
-    fc.assert(check, { numRuns: 100 });
+    await fc.assert(check, { numRuns: 100 });
   });
 
   test('refuses EOS, padding of eight bits or more, and padding that is not of ones', () => {
@@ -95,7 +95,7 @@ describe('the table', () => {
     expect(table.entries).toBe(0);
   });
 
-  test('finds the same entries as a plain list, after any inserts and resizes', () => {
+  test('finds the same entries as a plain list, after any inserts and resizes', async () => {
     const step = fc.oneof(
       fc.tuple(fc.constant('insert' as const), fc.nat(200)),
       fc.tuple(fc.constant('resize' as const), fc.nat(500)),
@@ -126,7 +126,7 @@ describe('the table', () => {
         expect(table.at(0)).toBeNull();
       }
     });
-    fc.assert(check, { numRuns: sampled(200) });
+    await fc.assert(check, { numRuns: sampled(200) });
   });
 });
 
@@ -197,7 +197,7 @@ describe('encoder and decoder', () => {
     isReused: fc.boolean(),
   });
 
-  test('agree on every list, in any order, again and again, at every table size', () => {
+  test('agree on every list, in any order, again and again, at every table size', async () => {
     const step = fc.oneof(
       fc.nat(30),
       fc.integer({ min: 0, max: 6000 }).map((n) => -n - 1),
@@ -218,7 +218,7 @@ describe('encoder and decoder', () => {
         expect(pairsOf(decoder.decode(encoder.encode(sent).slice()))).toEqual(pairsOf(sent.fields));
       }
     });
-    fc.assert(check, { numRuns: sampled(300) });
+    await fc.assert(check, { numRuns: sampled(300) });
   });
 
   test('a reused list shrinks to one byte a field, and others do not push it out', () => {

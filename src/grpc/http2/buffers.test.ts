@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { sampled, slow } from '../../io/testing/tiers.ts';
 import { concatBytes } from '../../lib/index.ts';
@@ -10,7 +10,7 @@ import { FRAME, FRAME_BYTES_MAX } from './protocol.ts';
 const SIZES = fc.oneof(fc.nat(40), fc.integer({ min: 2000, max: 2100 }), fc.nat(50_000));
 
 describe('ByteQueue', () => {
-  slow('gives back what was pushed, in order, however it is taken', () => {
+  slow('gives back what was pushed, in order, however it is taken', async () => {
     const step = fc.record({ isPush: fc.boolean(), size: SIZES });
     const check = fc.property(fc.array(step, { maxLength: 80 }), (steps) => {
       const queue = new ByteQueue();
@@ -36,7 +36,7 @@ describe('ByteQueue', () => {
       expect(Buffer.from(concatBytes(taken)).equals(all)).toBe(true);
       expect(queue.length).toBe(0);
     });
-    fc.assert(check, { numRuns: 150 });
+    await fc.assert(check, { numRuns: 150 });
   });
 
   test('copies short pieces: whoever pushed them may use their array again', () => {
@@ -54,7 +54,7 @@ function bytesOf(outputs: readonly Output[]): Uint8Array {
 }
 
 describe('Outbox', () => {
-  test('never writes into a buffer that a connection has not sent yet', () => {
+  test('never writes into a buffer that a connection has not sent yet', async () => {
     const step = fc.record({ at: fc.nat(2), size: fc.nat(200_000), sends: fc.nat(4) });
     const check = fc.property(fc.array(step, { maxLength: 20 }), (steps) => {
       const connections = [0, 1, 2].map(() => ({ outbox: new Outbox(), unsent: [] as Output[] }));
@@ -74,7 +74,7 @@ describe('Outbox', () => {
         for (const [{ bytes }, copy] of copies) expect(copy.equals(bytes)).toBe(true);
       }
     });
-    fc.assert(check, { numRuns: sampled(30) });
+    await fc.assert(check, { numRuns: sampled(30) });
   });
 
   test('uses the buffers of a large answer again', () => {
@@ -89,32 +89,36 @@ describe('Outbox', () => {
     expect(buffers.size).toBe(2);
   });
 
-  slow('puts DATA into full frames, one after the other for a stream, never across streams', () => {
-    const piece = fc.record({ stream: fc.constantFrom(1, 3), size: SIZES });
-    const check = fc.property(fc.array(piece, { maxLength: 30 }), fc.nat(30), (pieces, cut) => {
-      const outbox = new Outbox();
-      const taken: Output[] = [];
-      const sent = new Map<number, Uint8Array[]>([
-        [1, []],
-        [3, []],
-      ]);
-      for (const [i, { stream, size }] of pieces.entries()) {
-        const bytes = Uint8Array.from({ length: size }, (_, at) => at + i);
-        sent.get(stream)?.push(bytes);
-        outbox.data(stream, bytes);
-        if (i === cut) taken.push(...outbox.take());
-      }
-      taken.push(...outbox.take());
-      expect(outbox.length).toBe(0);
-      const frames = framesIn(bytesOf(taken));
-      for (const [stream, parts] of sent) {
-        const payloads = frames.filter((f) => f.stream === stream).map((f) => f.payload);
-        expect(Buffer.concat(payloads).equals(concatBytes(parts))).toBe(true);
-      }
-      for (const { payload } of frames) expect(payload.length).toBeLessThanOrEqual(FRAME_BYTES_MAX);
-    });
-    fc.assert(check, { numRuns: sampled(100) });
-  });
+  slow(
+    'puts DATA into full frames, one after the other for a stream, never across streams',
+    async () => {
+      const piece = fc.record({ stream: fc.constantFrom(1, 3), size: SIZES });
+      const check = fc.property(fc.array(piece, { maxLength: 30 }), fc.nat(30), (pieces, cut) => {
+        const outbox = new Outbox();
+        const taken: Output[] = [];
+        const sent = new Map<number, Uint8Array[]>([
+          [1, []],
+          [3, []],
+        ]);
+        for (const [i, { stream, size }] of pieces.entries()) {
+          const bytes = Uint8Array.from({ length: size }, (_, at) => at + i);
+          sent.get(stream)?.push(bytes);
+          outbox.data(stream, bytes);
+          if (i === cut) taken.push(...outbox.take());
+        }
+        taken.push(...outbox.take());
+        expect(outbox.length).toBe(0);
+        const frames = framesIn(bytesOf(taken));
+        for (const [stream, parts] of sent) {
+          const payloads = frames.filter((f) => f.stream === stream).map((f) => f.payload);
+          expect(Buffer.concat(payloads).equals(concatBytes(parts))).toBe(true);
+        }
+        for (const { payload } of frames)
+          expect(payload.length).toBeLessThanOrEqual(FRAME_BYTES_MAX);
+      });
+      await fc.assert(check, { numRuns: sampled(100) });
+    },
+  );
 
   test('cuts a header block that is too long into CONTINUATION, flags where they belong', () => {
     const outbox = new Outbox();

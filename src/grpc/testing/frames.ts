@@ -30,7 +30,7 @@ export function frame(
 export function framesIn(bytes: Uint8Array): PlainFrame[] {
   const buffer = Buffer.from(bytes);
   const frames: PlainFrame[] = [];
-  for (let at = 0; at + 9 <= buffer.length; ) {
+  for (let at = 0; at + 9 <= buffer.length;) {
     const end = at + 9 + buffer.readUIntBE(at, 3);
     if (end > buffer.length) break;
     const code = buffer[at + 3] ?? 0;

@@ -1,13 +1,13 @@
 import { mkdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { directoryWith } from '../testing/files.ts';
 import { sampled } from '../testing/tiers.ts';
 import { Backlog } from './backlog.ts';
 import { LineSink, lostLineCount } from './index.ts';
 
-test('a backlog gives each byte once and in order, however the writes are cut', () => {
+test('a backlog gives each byte once and in order, however the writes are cut', async () => {
   const steps = fc.array(fc.tuple(fc.string({ unit: 'grapheme' }), fc.nat(40), fc.nat(40)));
   const property = fc.property(steps, (all) => {
     const backlog = new Backlog();
@@ -22,7 +22,7 @@ test('a backlog gives each byte once and in order, however the writes are cut', 
     const whole = all.map(([text]) => `${text}\n`).join('');
     expect(Buffer.concat([...written, backlog.peek()]).toString()).toBe(whole);
   });
-  fc.assert(property, { numRuns: sampled(100) });
+  await fc.assert(property, { numRuns: sampled(100) });
 });
 
 test('a full backlog drops and counts lines, but takes an urgent one', async () => {

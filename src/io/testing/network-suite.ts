@@ -1,5 +1,4 @@
 import { afterEach, describe, expect, test } from 'vitest';
-import { deferred } from '../../lib/index.ts';
 import type { Connection, Listener, Network } from '../network.ts';
 
 export const LOCAL = { host: '127.0.0.1', port: 0 };
@@ -18,12 +17,12 @@ export interface Watched {
 }
 
 export function watch(connection: Connection): Watched {
-  const opened = deferred<void>();
-  const closed = deferred<Error | null>();
-  const drained = deferred<void>();
+  const opened = Promise.withResolvers<void>();
+  const closed = Promise.withResolvers<Error | null>();
+  const drained = Promise.withResolvers<void>();
   const chunks: Uint8Array[] = [];
   let closes = 0;
-  let wanted = { bytes: 0, arrived: deferred<void>() };
+  let wanted = { bytes: 0, arrived: Promise.withResolvers<void>() };
   const received = () => chunks.reduce((sum, chunk) => sum + chunk.length, 0);
   connection.start({
     onOpen: opened.resolve,
@@ -43,7 +42,7 @@ export function watch(connection: Connection): Watched {
     closed: closed.promise,
     drained: drained.promise,
     async take(bytes) {
-      wanted = { bytes, arrived: deferred<void>() };
+      wanted = { bytes, arrived: Promise.withResolvers<void>() };
       if (received() < bytes) await wanted.arrived.promise;
       return Buffer.concat(chunks);
     },
@@ -61,7 +60,7 @@ export interface Pair {
 
 /** Connects over the loopback. The caller must close the pair. */
 export async function connectPair(network: Network, dialling = network): Promise<Pair> {
-  const accepted = deferred<Connection>();
+  const accepted = Promise.withResolvers<Connection>();
   const listener = await network.listen(LOCAL, accepted.resolve);
   const near = watch(dialling.connect(listener.address));
   await near.opened;
@@ -138,7 +137,7 @@ function ends(
   });
 
   test('a connection that ended before start still tells so', async () => {
-    const accepted = deferred<Connection>();
+    const accepted = Promise.withResolvers<Connection>();
     const listener = await listen(accepted.resolve);
     const near = watch(network().connect(listener.address));
     await near.opened;

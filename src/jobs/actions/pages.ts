@@ -15,7 +15,7 @@ export async function changePages(
   change: (page: readonly Entry[]) => Promise<number | boolean>[],
 ): Promise<number> {
   let count = changed;
-  for (let after: string | undefined; ; ) {
+  for (let after: string | undefined; ;) {
     const page: Entry[] = [];
     let requests: ReturnType<typeof change> = [];
     try {

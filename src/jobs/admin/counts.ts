@@ -61,7 +61,7 @@ export interface QueueSummary extends QueueCounts {
 export async function* queueNames(
   firstKey: (prefix: string, from: Uint8Array) => Promise<Uint8Array | null>,
 ): AsyncGenerator<string> {
-  for (let from: Uint8Array | null = utf8Bytes(QUEUES); from !== null; ) {
+  for (let from: Uint8Array | null = utf8Bytes(QUEUES); from !== null;) {
     const key: Uint8Array | null = await firstKey(QUEUES, from);
     if (key === null) return;
     const name = nameOf(key);

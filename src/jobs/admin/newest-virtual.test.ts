@@ -11,7 +11,7 @@ const keys = new Keys('q');
 
 async function idsOf(jobs: Queue, state: JobState, limit: number): Promise<string[]> {
   const ids: string[] = [];
-  for (let from = {}; ids.length < 1_000; ) {
+  for (let from = {}; ids.length < 1_000;) {
     const page = await jobs.list(state, { ...from, limit, newestFirst: true });
     ids.push(...page.jobs.map(({ id }) => id));
     if (page.next === null) break;

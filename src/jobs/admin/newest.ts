@@ -94,7 +94,7 @@ async function* byRevision(
     `newest/${digits(modRevision)}${digits(createRevision)}/${key.slice(prefix.length)}`;
   const options = { keysOnly: true, sortBy: 'modRevision', descending: true } as const;
   let maxModRevision = Number(CURSOR.exec(after ?? '')?.[1] ?? Number.MAX_SAFE_INTEGER);
-  for (let limit = firstLimit; ; ) {
+  for (let limit = firstLimit; ;) {
     const { entries } = await queue.range({ prefix }, { ...options, limit, maxModRevision });
     // The limit may have cut the keys of the last revision, so the next request begins with them.
     const cut: number | undefined = entries[limit - 1]?.modRevision;

@@ -52,7 +52,7 @@ export async function wokenJobs({ queue, nowMs, tolerate }: Survey): Promise<num
     namesById.set(id, [...(namesById.get(id) ?? []), key.slice(keys.noticesOf(id).length)]);
   }
   const times: number[] = [];
-  for (const rest = [...namesById]; rest.length > 0; )
+  for (const rest = [...namesById]; rest.length > 0;)
     times.push(...(await Promise.all(rest.splice(0, PARALLEL_READS).map(arrivalOf))).flat());
   return times;
 }

@@ -265,7 +265,7 @@ test('a wrong call is refused, and the types follow the queue', () =>
 async function project(clerk: Clerk): Promise<number[]> {
   const { revision: last } = await clerk.put('other', '');
   const sizes: number[] = [];
-  for (let stored = await clerk.get('revision'); Number(stored) < last; ) {
+  for (let stored = await clerk.get('revision'); Number(stored) < last;) {
     const fromRevision = stored === null ? 'oldest' : Number(stored) + 1;
     for await (const { revision, changes } of await watchJobs(queue(clerk, 'q'), {
       fromRevision,

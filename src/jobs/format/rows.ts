@@ -157,12 +157,7 @@ export interface StoredError {
 /** A row that a call of a handler leaves, and that a replay reads. */
 export type StoredCall = StoredOutcome | StoredWait | StoredAttempts;
 export type StoredRow =
-  | StoredCall
-  | StoredRace
-  | StoredDecision
-  | StoredEvent
-  | StoredChild
-  | StoredValue;
+  StoredCall | StoredRace | StoredDecision | StoredEvent | StoredChild | StoredValue;
 
 /** The kind of row in each section of a job's keys. */
 export interface RowIn {

@@ -17,7 +17,7 @@ test('a bulk with a queue object for each add keeps its order, and lets others p
   expect(added).toBeLessThan(USERS.length / 2);
   await Promise.all(adds);
   const listed: unknown[] = [];
-  for (let after: string | null = ''; after !== null; ) {
+  for (let after: string | null = ''; after !== null;) {
     const page: JobPage = await queue(clerk, 'mail').list('ready', {
       limit: 10_000,
       ...(after && { after }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { CallOptions, KvError } from '../../client/index.ts';
 import { MachineWorld } from '../../client/testing/machine-world.ts';
@@ -55,12 +55,9 @@ slow.each(['together', 'in a tx'] as const)('adds end %s as they do alone', asyn
     { requiredKeys: [] },
   );
   const plain = fc.record({ id: fc.constantFrom('a', 'b', BAD) });
-  const property = fc.asyncProperty(
-    fc.array(fc.oneof(add, plain), { maxLength: 6 }),
-    async (adds) => {
-      expect(await endsOf(adds, way)).toEqual(await endsOf(adds, 'alone'));
-    },
-  );
+  const property = fc.property(fc.array(fc.oneof(add, plain), { maxLength: 6 }), async (adds) => {
+    expect(await endsOf(adds, way)).toEqual(await endsOf(adds, 'alone'));
+  });
   await fc.assert(property, { numRuns: sampled(30) });
 });
 

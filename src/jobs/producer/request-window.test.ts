@@ -3,7 +3,6 @@ import { expect, test } from 'vitest';
 import { KvError } from '../../api/index.ts';
 import type { CallOptions } from '../../client/index.ts';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
-import { deferred } from '../../lib/index.ts';
 import { AddSource, type Route } from './add-source.ts';
 import { ClerkWindow, RequestWindow } from './request-window.ts';
 
@@ -13,15 +12,14 @@ function scene() {
   const all = new ClerkWindow();
   const newWindow = () => new RequestWindow({ what: 'add', clock, requestTimeoutMs: 5_000 }, all);
   const window = newWindow();
-  const sent: { name: string; calls: CallOptions; answer: ReturnType<typeof deferred<void>> }[] =
-    [];
+  const sent: { name: string; calls: CallOptions; answer: PromiseWithResolvers<void> }[] = [];
   const send = (name: string, given: CallOptions = {}, to: Route = window): Promise<string> =>
     to
       .send(
         1_000_000,
         () => given,
         (calls) => {
-          const answer = deferred<void>();
+          const answer = Promise.withResolvers<void>();
           sent.push({ name, calls, answer });
           return answer.promise;
         },

@@ -1,7 +1,6 @@
 import type { Clerk, WatchEvent } from '../../client/index.ts';
 import { hasCode } from '../../client/internal.ts';
 import { onAbort } from '../../io/index.ts';
-import { deferred } from '../../lib/index.ts';
 import { contextOf, perClerk, withoutTimeout } from '../../work/index.ts';
 import { revisionOf, untilChange } from '../records/changes.ts';
 
@@ -76,7 +75,7 @@ class SharedWatch {
   async until({ span, after, signal }: Wait, isWanted: IsWanted): Promise<number | null> {
     const signals = [signal, this.#ended.signal];
     if (after < this.#revision || signals.some((each) => each?.aborted)) return after;
-    const { promise, resolve, reject } = deferred<number | null>();
+    const { promise, resolve, reject } = Promise.withResolvers<number | null>();
     const listeners = this.#listeners.get(span) ?? new Set();
     const listener = (event: WatchEvent): void => {
       try {

@@ -1,7 +1,7 @@
 import type { WatchEvent } from '../../client/index.ts';
 import { eitherOf } from '../../client/internal.ts';
 import { type Clock, onAbort } from '../../io/index.ts';
-import { deferred, firstOf } from '../../lib/index.ts';
+import { firstOf } from '../../lib/index.ts';
 
 /** The pause between two looks at a state that no watch reports, and that usually ends soon. */
 export const LOOK_PAUSE = { firstMs: 10, maxMs: 500 };
@@ -31,7 +31,7 @@ export async function waitAtMost(
   ms: number | undefined,
   signal?: AbortSignal,
 ): Promise<void> {
-  const { promise, resolve } = deferred<void>();
+  const { promise, resolve } = Promise.withResolvers<void>();
   const timer = ms === undefined ? undefined : clock.setTimer(ms, resolve);
   const forget = onAbort(signal, resolve);
   if (signal?.aborted !== true) await firstOf([task, promise]);

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { Clerk } from '../../client/index.ts';
 import { sampled, slow } from '../../io/testing/tiers.ts';
@@ -79,7 +79,7 @@ async function runOnce(scene: Scene, at: number, end: string) {
 }
 
 slow('however its runs end, everybody sees the data of a job, and no row outlasts it', async () => {
-  const property = fc.asyncProperty(STORY, ({ data, group, keepHistory, isCancelled, runs }) =>
+  const property = fc.property(STORY, ({ data, group, keepHistory, isCancelled, runs }) =>
     withQueue(async (scene) => {
       const { clerk, jobs, work, end } = scene;
       await jobs.add(data, { id: 'a', keepHistory, ...(group && { group: 'g' }) });

@@ -1,7 +1,6 @@
 import type { Usage } from '../../api/index.ts';
 import { usagesOf } from '../../client/internal.ts';
 import { backoffMs, sleep } from '../../io/index.ts';
-import { deferred } from '../../lib/index.ts';
 import { warn, withoutTimeout } from '../../work/index.ts';
 import type { Keys } from '../format/index.ts';
 import { LOOK_PAUSE, waitAtMost } from '../records/changes.ts';
@@ -43,7 +42,7 @@ export class Gate {
   #inFlightBytes = 0;
   #isServing = false;
   #hasWarned = false;
-  #news = deferred<void>();
+  #news = Promise.withResolvers<void>();
 
   constructor(context: WorkerContext, keys: Keys) {
     this.#context = context;
@@ -100,7 +99,7 @@ export class Gate {
     this.#isServing = true;
     try {
       for (let looks = 0; this.#waiters.size > 0; looks++) {
-        this.#news = deferred();
+        this.#news = Promise.withResolvers();
         if (await this.#look()) looks = 0;
         if (this.#waiters.size === 0) break;
         const news = waitAtMost(clock, this.#news.promise, backoffMs(looks, LOOK_PAUSE), signal);

@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest';
-import { deferred } from '../../lib/index.ts';
 import type { WorkerContext } from './context.ts';
 import { type MemoryWait, type Next, Resumption } from './resumption.ts';
 import type { Slot } from './slots.ts';
@@ -50,7 +49,7 @@ test.each([{ isPaused: true }, { isStopped: true }])(
 );
 
 test('work obeys a pause that began after its outcome, while it waited for the rate', async () => {
-  const booking = deferred<boolean>();
+  const booking = Promise.withResolvers<boolean>();
   const { queue, resumption, after } = sceneOf({ booking: booking.promise });
   await after('outcome', 'outcome');
   const checks = after(null);
@@ -62,7 +61,7 @@ test('work obeys a pause that began after its outcome, while it waited for the r
 
 test('a later call waits for the checks of an outcome, but not for those of a retry', () => {
   const waitsBehind = (wait: MemoryWait): boolean => {
-    const { after } = sceneOf({ booking: deferred<boolean>().promise });
+    const { after } = sceneOf({ booking: Promise.withResolvers<boolean>().promise });
     void after(wait);
     return after(null) !== null;
   };

@@ -45,7 +45,7 @@ export async function delayedJob(context: WorkerContext, id: string): Promise<Lo
   const queue = accessOf(context);
   const { keys } = queue;
   // A job that has left its key may be under another due time, after a `reschedule`.
-  for (let tried = ''; ; ) {
+  for (let tried = ''; ;) {
     const { order, dueMs } = (await queue.read(keys.id(id), storedStatusOf)) ?? {};
     if (dueMs === undefined || tried === keys.dueAt(dueMs) + order) return null;
     tried = keys.dueAt(dueMs) + order;

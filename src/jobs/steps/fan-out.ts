@@ -204,7 +204,7 @@ export class FanOut {
       const status = await statusOfChild(this.#call, log.childAt(index));
       if (status?.state !== 'pending') await this.#tell(index, endOf(status));
     };
-    for (const rest = log.pending; rest.length > 0; )
+    for (const rest = log.pending; rest.length > 0;)
       await Promise.all(rest.splice(0, MOVED_JOBS_MAX).map(look));
     this.#readFromMs = Date.now() + 1;
     const { siblings, options } = this.#given;
@@ -223,7 +223,7 @@ export class FanOut {
     const { options, siblings, store, hasThrown } = this.#given;
     const { pendingMax = QUEUE_LIMITS.fanOutPending } = options;
     const { total, reopenedMs } = log.state;
-    for (let room = pendingMax - log.pending.length; room > 0 && log.state.next < total; ) {
+    for (let room = pendingMax - log.pending.length; room > 0 && log.state.next < total;) {
       const failed = reopenedMs === undefined ? null : await log.failedIndexes();
       const { lengths } = await this.#items.measure();
       const { placeOf } = await this.#items.pairWith(log.state);

@@ -1,4 +1,4 @@
-import { currentOwner, runAsOwner, trackScopes } from '../../client/internal.ts';
+import { currentOwner, runAsOwner } from '../../client/internal.ts';
 import { warn } from '../../work/index.ts';
 import { runsOf, type StoredJob } from '../format/index.ts';
 import type { WorkerContext } from '../run/context.ts';
@@ -43,17 +43,17 @@ function wrap(kind: RaceKind): () => void {
   return () => void (Promise[kind] === wrapper && Reflect.set(Promise, kind, original));
 }
 
-/** Wraps the functions, and keeps async contexts, until the result is called. */
+/** Wraps the functions until the result is called. */
 function useWrappers(): () => void {
-  if (users++ === 0) restores = [trackScopes(), ...WRAPPED.map(wrap)];
+  if (users++ === 0) restores = WRAPPED.map(wrap);
   return () => {
     if (--users === 0) for (const restore of restores) restore();
   };
 }
 
 /**
- * Decides which calls of a worker's handlers are observed. An async context slows every promise on
- * Node 20, so a handler that has finished a job without steps gets none, until it calls a step.
+ * Decides which calls of a worker's handlers are observed. A worker without steps should leave
+ * `Promise` alone. So a handler that has finished a job without steps is not, until it calls one.
  */
 export class RaceObservation {
   readonly #context: Pick<WorkerContext, 'keys' | 'names'>;

@@ -1,5 +1,4 @@
 import { afterPromises, type Timer } from '../../io/index.ts';
-import { deferred } from '../../lib/index.ts';
 import type { StoredDecision } from '../format/index.ts';
 import { failedStepsOf, withCauses } from '../records/step-error.ts';
 import type { Call } from './checkpoint-store.ts';
@@ -148,7 +147,7 @@ export class RaceGuard {
     const sizes = Array.from(this.#openRaces, ({ branches }) => branches);
     const due = decisions.due.find((it) => sizes.includes(it.branches) && !this.#overdue.has(it));
     if (due === undefined) return;
-    const { promise, resolve } = deferred<void>();
+    const { promise, resolve } = Promise.withResolvers<void>();
     const pauseMs = Math.min(INDIRECT_HOLD_MS + (due.tookMs ?? 0), PAUSE_MS_MAX);
     const timer = this.#call.context.clock.setTimer(pauseMs, () => {
       this.#overdue.add(due);
@@ -259,7 +258,7 @@ export class RaceGuard {
 
   #hold(held: Held): void {
     const { clock } = this.#call.context;
-    const { promise, resolve } = deferred<void>();
+    const { promise, resolve } = Promise.withResolvers<void>();
     held.endTask = resolve;
     void this.#owner.busy(promise);
     const awaitEnd = (): void => {

@@ -1,10 +1,10 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { trace } from '@opentelemetry/api';
 import {
-  BasicTracerProvider,
   InMemorySpanExporter,
   SimpleSpanProcessor,
-} from '@opentelemetry/sdk-trace-base';
+  TracerProvider,
+} from '@opentelemetry/sdk-trace';
 import { expect, onTestFinished, vi } from 'vitest';
 import { expire } from '../../../test/recipes/store.ts';
 import type { Clerk } from '../../client/index.ts';
@@ -310,7 +310,7 @@ slow('a worker names the sleep as the cause if its handlers stand still', () =>
 slow('runs are spans that link to the add, and attempts are their children', async () => {
   const exporter = new InMemorySpanExporter();
   trace.setGlobalTracerProvider(
-    new BasicTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] }),
+    new TracerProvider({ spanProcessors: [new SimpleSpanProcessor({ exporter })] }),
   );
   onTestFinished(() => trace.disable());
   await withJob(async ({ jobs, work, end }) => {

@@ -1,5 +1,4 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { deferred } from '../../lib/index.ts';
 import { queueScene, sharedMember } from '../../recipes/testing/races.ts';
 import { fanOutOrder, orderOf, STORED_NAMES_MAX } from '../format/index.ts';
 import type { Postponement } from '../run/failed-runs.ts';
@@ -14,7 +13,7 @@ const newClerk = sharedMember();
 /** Suspends a run that has one wait. A fan-out waits for the children `0`, `1` and so on. */
 async function suspend(kind: Wait['kind'], children = 0) {
   const scene = await queueScene(newClerk());
-  const [taken, interrupted] = [await scene.take(), deferred<Postponement>()];
+  const [taken, interrupted] = [await scene.take(), Promise.withResolvers<Postponement>()];
   const call = {
     context: scene.context,
     taken,

@@ -9,7 +9,7 @@ import { FakeCluster } from '../../client/testing/fake-cluster.ts';
 import { MachineBackend } from '../../client/testing/machine-backend.ts';
 import { slow, some } from '../../io/testing/tiers.ts';
 import { seedsOr, sized } from '../../io/testing/variables.ts';
-import { deferred, Prng } from '../../lib/index.ts';
+import { Prng } from '../../lib/index.ts';
 import { type JobHandler, type Queue, queue, type WorkOptions } from '../../recipes/index.ts';
 import { drawShortcuts } from '../../recipes/testing/shortcuts.ts';
 import { withVirtualCluster } from '../../sim/app/index.ts';
@@ -239,7 +239,7 @@ slow('the jobs of a lost worker run again within a second, although the keeper i
 
 slow('a worker that becomes the keeper again starts no search beside its last one', () =>
   withFleet(async ({ clerk, jobs, start }) => {
-    const slowScan = deferred<void>();
+    const slowScan = Promise.withResolvers<void>();
     let searches = 0;
     await start(1, hang, (own) => {
       const scan = own.scan.bind(own);

@@ -145,7 +145,7 @@ export class LaneBalancer {
   /** An `add` does not look for a free lane, so its job can land behind a long run. */
   async keepFilling(running: () => Located[]): Promise<never> {
     const { clock, signal } = this.#context;
-    for (let groups = 0; ; ) {
+    for (let groups = 0; ;) {
       await sleepOrThrow(clock, Math.max(LANE_LOOK_MS, groups * MAINTENANCE_MS_PER_READ), signal);
       const limits = new Map(running().map(({ job }) => [job.limit?.group, limitOf(job)]));
       for (const limit of limits.values()) if (limit !== null) await this.fill(limit);

@@ -45,7 +45,7 @@ export class LostRuns {
       if (runs.some((run) => stopping.excludesOthers(run))) spawn(stopping.release());
       return !runs.some(({ taken }) => markOf(taken.entry.key) === event.entry.value);
     };
-    for (let after = registered; ; ) {
+    for (let after = registered; ;) {
       await untilChange(clerk, { span, after, signal, hints }, (events) => events.some(abortRun));
       after = await this.look();
       spawn(stopping.release());

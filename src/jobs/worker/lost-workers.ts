@@ -43,7 +43,7 @@ export async function forGoneWorkers(
 ): Promise<number> {
   const { clerk, keys } = context;
   const all = { ...withoutTimeout(signal), keysOnly: true };
-  for (let [from, revision] = [prefix, 0]; ; ) {
+  for (let [from, revision] = [prefix, 0]; ;) {
     const page = await clerk.range({ prefix, from }, { ...all, limit: KEYS_PER_READ });
     revision ||= page.revision;
     if (page.entries.length === 0) return revision;

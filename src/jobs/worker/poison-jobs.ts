@@ -1,5 +1,4 @@
 import type { Clerk } from '../../client/index.ts';
-import { deferred } from '../../lib/index.ts';
 import type { Located } from '../format/index.ts';
 import { waitAtMost } from '../records/changes.ts';
 import { type WorkerContext, write } from '../run/context.ts';
@@ -36,7 +35,7 @@ export async function runAlone(
     waitAtMost(context.clock, task, ALONE_MS_MAX, draining);
   await forAWhile(others);
   const before = lastTurns.get(context.clerk);
-  const turn = deferred<void>();
+  const turn = Promise.withResolvers<void>();
   lastTurns.set(context.clerk, turn.promise);
   try {
     if (before !== undefined) await forAWhile(before);

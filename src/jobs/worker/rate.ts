@@ -222,7 +222,7 @@ export class RateAccount {
   /** Waits until the rate allows one start, and counts it. @throws the reason of the signal. */
   async bookOne(signal: AbortSignal): Promise<void> {
     const context = this.#context;
-    for (let losses = 0; ; ) {
+    for (let losses = 0; ;) {
       signal.throwIfAborted();
       const allowance = await this.next(signal);
       if (allowance === null) continue;

@@ -103,7 +103,7 @@ export async function wakeKnownNames(context: WorkerContext, signal: AbortSignal
   };
   // A worker whose clock is ahead may have chosen the second time.
   for (const prefix of [firstMs, unknownNamesDueMs(firstMs)].map((ms) => keys.dueAt(ms))) {
-    for (let from = prefix; ; ) {
+    for (let from = prefix; ;) {
       const page = await firstEntries(
         { clerk, signal },
         { prefix, from },

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import {
   keyRange,
@@ -49,7 +49,7 @@ function mayEach(all: readonly Role[], access: 'read' | 'write', keys: Uint8Arra
   return keys.every((one) => permissions.some((each) => fits(each) && covers(each, one)));
 }
 
-test('a range is allowed when some permission of some role allows each key of it', () => {
+test('a range is allowed when some permission of some role allows each key of it', async () => {
   const access = fc.constantFrom('read' as const, 'write' as const);
   let allowed = 0;
   const isAsModel = fc.property(roles, access, key, rangeEnd, (all, what, from, end) => {
@@ -59,7 +59,7 @@ test('a range is allowed when some permission of some role allows each key of it
     if (expected) allowed++;
     expect(isAllowed(rightsOf([], all), what, keyRange(from, end))).toBe(expected);
   });
-  fc.assert(isAsModel, { numRuns: sized({ quick: 4_000, wide: 20_000 }) });
+  await fc.assert(isAsModel, { numRuns: sized({ quick: 4_000, wide: 20_000 }) });
   onFixedSeeds(() => expect(allowed).toBeGreaterThan(sized({ quick: 100, wide: 500 })));
 });
 
@@ -82,8 +82,8 @@ test('permissions that touch are one; between prefixes a gap stays', () => {
   expect(isAllowed(rightsOf([], [role(['k', 'kz'], ['l', 'm'])]), 'read', asked)).toBe(false);
 });
 
-slow('a key is allowed if the range of that key alone is', () => {
-  fc.assert(
+slow('a key is allowed if the range of that key alone is', async () => {
+  await fc.assert(
     fc.property(roles, (all) => {
       const rights = rightsOf([], all);
       for (const each of [...KEYS, new Uint8Array(0)]) {

@@ -86,7 +86,7 @@ export class Sweep {
 
   *#rescan(window: Window): Work<void> {
     const { compactionRowsPerBatch: rows, compactionBytesPerBatch: bytes } = this.#limits;
-    for (let from: ChangeId | null = window.from; from !== null; ) {
+    for (let from: ChangeId | null = window.from; from !== null;) {
       from = this.#mark(window, { from, to: window.to }, { rows, bytes }).next;
       yield;
     }

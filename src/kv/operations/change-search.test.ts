@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import {
   type Compare,
@@ -42,26 +42,29 @@ function verdictOf(kv: Harness, compares: Compare[], txnRowsMax: number): unknow
   return answer?.type === 'txn' ? answer.succeeded : answer;
 }
 
-slow('conditions on wide ranges cost only the changes since, and give the true result', () => {
-  const key = fc.nat(KEYS);
-  const changes = fc.uniqueArray(fc.tuple(fc.nat(KEYS - 1), fc.boolean()), {
-    maxLength: 6,
-    selector: ([n]) => n,
-  });
-  const spans = fc.array(fc.tuple(key, fc.option(key)), { minLength: 1, maxLength: 4 });
-  fc.assert(
-    fc.property(changes, spans, fc.nat(6), (changed, read, before) => {
-      const kv = filled(FIRST_LEVEL_OF.changeSearch);
-      for (const [n, isPut] of changed) kv.run(isPut ? put(keyOf(n), '') : del(keyOf(n)));
-      const compares = read.map(([from, to]) => {
-        const range = span(keyOf(from), keyOf(to ?? 0));
-        return unchanged(to === null ? { ...range, to } : range, 2 + before);
-      });
-      const isRead = (n: number) => read.some(([from, to]) => from <= n && n < (to ?? KEYS));
-      expect(verdictOf(kv, compares, 28)).toBe(!changed.slice(before).some(([n]) => isRead(n)));
-    }),
-  );
-});
+slow(
+  'conditions on wide ranges cost only the changes since, and give the true result',
+  async () => {
+    const key = fc.nat(KEYS);
+    const changes = fc.uniqueArray(fc.tuple(fc.nat(KEYS - 1), fc.boolean()), {
+      maxLength: 6,
+      selector: ([n]) => n,
+    });
+    const spans = fc.array(fc.tuple(key, fc.option(key)), { minLength: 1, maxLength: 4 });
+    await fc.assert(
+      fc.property(changes, spans, fc.nat(6), (changed, read, before) => {
+        const kv = filled(FIRST_LEVEL_OF.changeSearch);
+        for (const [n, isPut] of changed) kv.run(isPut ? put(keyOf(n), '') : del(keyOf(n)));
+        const compares = read.map(([from, to]) => {
+          const range = span(keyOf(from), keyOf(to ?? 0));
+          return unchanged(to === null ? { ...range, to } : range, 2 + before);
+        });
+        const isRead = (n: number) => read.some(([from, to]) => from <= n && n < (to ?? KEYS));
+        expect(verdictOf(kv, compares, 28)).toBe(!changed.slice(before).some(([n]) => isRead(n)));
+      }),
+    );
+  },
+);
 
 test('a long history costs a narrow range nothing, and another revision is judged apart', () => {
   const kv = filled(FIRST_LEVEL_OF.changeSearch);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import {
   encodeCommand,
@@ -58,10 +58,10 @@ test('renewals carry a lease beyond the deadline that the state knows', () => {
   ).toMatchObject({ index: 4, ttlMs: 3_000 });
 });
 
-test('a renewal is forecast only if the lease then really has that life', () => {
+test('a renewal is forecast only if the lease then really has that life', async () => {
   const command = fc.oneof(fc.constant(RENEW), fc.constantFrom(...OTHERS));
   const entry = fc.tuple(fc.constantFrom(0, 1_000, 2_000, 2_999, 3_000), command);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(entry, { maxLength: 5 }), (entries) => {
       const { renewal, life } = run(entries);
       if (renewal !== null)

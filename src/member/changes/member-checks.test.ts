@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { MemberRecord, MemberRequest } from '../../api/index.ts';
 import type { MemberId } from '../../raft/index.ts';
@@ -231,7 +231,7 @@ describe('promote, in the order in which etcd looks', () => {
   });
 });
 
-test('a change that is let through leaves a quorum of the voters that are there', () => {
+test('a change that is let through leaves a quorum of the voters that are there', async () => {
   const arbGiven: fc.Arbitrary<Given> = fc.record({
     link: fc.constantFrom('up' as const, 'new', 'away'),
     role: fc.constantFrom('voter' as const, 'voter', 'joining', 'learner'),
@@ -262,7 +262,7 @@ test('a change that is let through leaves a quorum of the voters that are there'
     const isThere = (id: MemberId): boolean => id === NEW || of.isSeen(id);
     expect(hasQuorum(votersAfter(ids, request), isThere)).toBe(true);
   });
-  fc.assert(check, { numRuns: 5_000 });
+  await fc.assert(check, { numRuns: 5_000 });
   expect(Math.min(tally.allowed, tally.refused)).toBeGreaterThan(500);
 });
 

@@ -1,6 +1,5 @@
 import { advise, REPAIR_HERE } from '../../advice/index.ts';
 import type { Clock, Log, LogFields, Timer } from '../../io/index.ts';
-import { deferred } from '../../lib/index.ts';
 import type { MemberId, Message, PreVote } from '../../raft/index.ts';
 import type { Lineage } from '../../transport/index.ts';
 import { MemberRemovedError } from '../changes/removed.ts';
@@ -127,7 +126,7 @@ class Asking<T> {
   readonly #answers = new Map<MemberId, Answer>();
   readonly #options: AskOptions;
   readonly #decide: Decide<T>;
-  readonly #verdict = deferred<T>();
+  readonly #verdict = Promise.withResolvers<T>();
   readonly #startMs: number;
   #reportedMs: number;
   #link: AskLink | null = null;

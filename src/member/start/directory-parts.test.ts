@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { type ConfState, type Entry, startsWithEntry } from '../../raft/index.ts';
 import type { LogOutline } from '../../wal/index.ts';
@@ -109,10 +109,10 @@ test('so it does for a state beyond the log, in a term that both lives have had'
   expect(mismatchWith(LIFE)).toBeNull();
 });
 
-test('one history fits itself at every crash, and another history never continues it', () => {
+test('one history fits itself at every crash, and another history never continues it', async () => {
   const steps = fc.array(fc.constantFrom(0, 0, 0, 2), { minLength: 2, maxLength: 20 });
   const cuts = fc.tuple(fc.nat(), fc.nat(), fc.nat());
-  fc.assert(
+  await fc.assert(
     fc.property(steps, cuts, (rises, [a, b, c]) => {
       let last = 2;
       const terms = rises.map((rise) => (last += rise));

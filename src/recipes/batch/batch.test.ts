@@ -5,7 +5,6 @@ import { expect, test, vi } from 'vitest';
 import { KvError } from '../../api/index.ts';
 import type { Transaction } from '../../client/index.ts';
 import { sleep } from '../../io/index.ts';
-import { deferred } from '../../lib/index.ts';
 import { type BatchProgress, batch, queue, withLock } from '../index.ts';
 import { append, BatchWorld, scene, upTo } from '../testing/batch-world.ts';
 import { itemTextOf } from './item-text.ts';
@@ -232,10 +231,10 @@ test('steps and conditions act as if each item had its own transaction', async (
 
 test('a slow input does not hold up the commit of its earlier items', async () => {
   const { world, clerk } = await scene();
-  let stored = deferred<void>();
+  let stored = Promise.withResolvers<void>();
   async function* items(): AsyncGenerator<number> {
     for (const item of upTo(5)) {
-      stored = deferred();
+      stored = Promise.withResolvers();
       yield item;
       await stored.promise;
     }

@@ -2,7 +2,7 @@ import { EventEmitter } from 'node:events';
 import { KvError } from '../../api/index.ts';
 import type { Origin } from '../../client/internal.ts';
 import { abortable, type Clock } from '../../io/index.ts';
-import { deferred, firstOf } from '../../lib/index.ts';
+import { firstOf } from '../../lib/index.ts';
 import { messageOf } from '../../work/index.ts';
 import type { Cursor } from './cursor.ts';
 import { type ItemText, itemTextOf, ListHash } from './item-text.ts';
@@ -72,7 +72,7 @@ export class ListSource<T> implements Source<T> {
 
   /** @throws The input's error; KvError INVALID_ARGUMENT for an item that is no data. */
   async peek(countMax: number): Promise<readonly Listed<T>[]> {
-    const late = deferred<null>();
+    const late = Promise.withResolvers<null>();
     let isLate = false;
     const timer = this.#options.clock.setTimer(READ_AHEAD_MS, () => {
       isLate = true;

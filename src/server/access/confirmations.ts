@@ -1,5 +1,4 @@
 import type { Clock } from '../../io/index.ts';
-import { deferred } from '../../lib/index.ts';
 import { unconfirmed } from './login-errors.ts';
 
 /** Confirms that this member has all acknowledged writes. Many calls share one round. */
@@ -35,7 +34,7 @@ export class Confirmations {
 
   /** The same, within `limitMs`. */
   async joinFor(limitMs: number): Promise<void> {
-    const late = deferred<void>();
+    const late = Promise.withResolvers<void>();
     const timer = this.#clock.setTimer(limitMs, () => late.reject(unconfirmed()));
     try {
       await Promise.race([this.join(), late.promise]);

@@ -9,7 +9,7 @@ import {
 } from '../../api/index.ts';
 import { isBcryptHash, type StateRows } from '../../etcd/file/index.ts';
 import { type Clock, decodeText, type Log, type LogFields, type Timer } from '../../io/index.ts';
-import { asError, deferred } from '../../lib/index.ts';
+import { asError } from '../../lib/index.ts';
 import { ConfigError } from '../../member/index.ts';
 import { missingSecretFileProblemOf } from '../../options/index.ts';
 import type { LocalState, MemberRequests } from '../member/faces.ts';
@@ -85,7 +85,7 @@ export class FirstRoot {
   #isSettled = false;
   #timer: Timer | null = null;
   #isClosed = false;
-  readonly #passed = deferred<void>();
+  readonly #passed = Promise.withResolvers<void>();
   /** Pending as long as the local state says that the member will have to stop. */
   readonly passed: Promise<void> = this.#passed.promise;
 

@@ -1,5 +1,5 @@
 import { createHmac, generateKeyPairSync, subtle } from 'node:crypto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import type { AccessView } from '../../api/index.ts';
 import { GrpcError } from '../../grpc/index.ts';
@@ -168,7 +168,7 @@ describe('a signed token', () => {
       const token = await member.authenticate(ann);
       const text = fc.oneof(fc.stringMatching(/^[\w.-]{0,9}$/), fc.string({ unit: 'binary' }));
       const damage = fc.tuple(fc.nat(token.length - 2), fc.nat(token.length), text);
-      const property = fc.asyncProperty(damage, async ([at, length, inserted]) => {
+      const property = fc.property(damage, async ([at, length, inserted]) => {
         const damaged = token.slice(0, at) + inserted + token.slice(at + length);
         // The last character has spare bits.
         fc.pre(damaged.slice(0, -1) !== token.slice(0, -1));

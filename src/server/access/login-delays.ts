@@ -1,6 +1,5 @@
 import { createHash, createHmac } from 'node:crypto';
 import { backoffMs, type Clock, type Timer } from '../../io/index.ts';
-import { type Deferred, deferred } from '../../lib/index.ts';
 import { stopped } from './login-errors.ts';
 import { LOGIN_LIMITS } from './login-limits.ts';
 import { RecentMap } from './recent-map.ts';
@@ -36,7 +35,7 @@ export class LoginDelays {
   readonly #clock: Clock;
   /** By a hash, because a name may be long, or a password in the wrong place. */
   readonly #failures = new RecentMap<string, Failures>(LOGIN_LIMITS.failuresMax);
-  readonly #waiting = new Map<Deferred<void>, Timer>();
+  readonly #waiting = new Map<PromiseWithResolvers<void>, Timer>();
   /** A wrong password is often nearly the right one, so its hash must be useless elsewhere. */
   readonly #salt: Uint8Array;
   #isClosed = false;
@@ -103,7 +102,7 @@ export class LoginDelays {
 
   async #wait(waitMs: number): Promise<void> {
     if (this.#isClosed) throw stopped();
-    const waiting = deferred<void>();
+    const waiting = Promise.withResolvers<void>();
     const timer = this.#clock.setTimer(waitMs, () => {
       this.#waiting.delete(waiting);
       waiting.resolve();

@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { Worker } from 'node:worker_threads';
 import { compareSync, hashSync } from 'bcryptjs';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, expect, inject, test, vi } from 'vitest';
 import { GrpcError } from '../../grpc/index.ts';
 import { sampled, slow } from '../../io/testing/tiers.ts';
@@ -142,7 +142,7 @@ test('a hash that is malformed or too costly matches nothing, after one usual ch
   ];
   for (const hash of hashes) expect(await hasher.verify('right', hash, HERE), hash).toBe(false);
   const text = fc.string({ unit: 'binary-ascii', minLength: 53, maxLength: 53 });
-  const property = fc.asyncProperty(text, async (rest) => {
+  const property = fc.property(text, async (rest) => {
     expect(await hasher.verify('right', `$2a$04$${rest}`, HERE)).toBe(false);
   });
   await fc.assert(property, { numRuns: 30 });
@@ -226,7 +226,7 @@ slow(
     const start = fc
       .constantFrom(0, 66, 69, 70, 71, 72, 255, 300)
       .map((count) => 'x'.repeat(count));
-    const property = fc.asyncProperty(start, tail, tail, async (head, a, b) => {
+    const property = fc.property(start, tail, tail, async (head, a, b) => {
       const hash = hashSync(head + a, 4);
       expect(await hasher.verify(head + a, hash, HERE)).toBe(true);
       expect(await hasher.verify(head + b, hash, HERE)).toBe(compareSync(head + b, hash));

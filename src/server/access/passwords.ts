@@ -1,6 +1,5 @@
 import { isBcryptHash } from '../../etcd/file/index.ts';
 import { isBundled } from '../../io/index.ts';
-import { type Deferred, deferred } from '../../lib/index.ts';
 import { PASSWORD_COST } from '../base/password-cost.ts';
 import { costOf, decoyHash, significantPart } from './bcrypt.ts';
 import { FairQueue } from './fair-queue.ts';
@@ -19,7 +18,7 @@ export interface PasswordOptions extends Partial<PasswordThreadOptions> {
 
 interface Waiting {
   readonly task: PasswordTask;
-  readonly done: Deferred<PasswordResult>;
+  readonly done: PromiseWithResolvers<PasswordResult>;
 }
 
 /** Passwords that wait to be hashed. */
@@ -118,7 +117,7 @@ class Lane {
   /** Null: too many wait. */
   enter(task: PasswordTask, sender: string): Promise<PasswordResult> | null {
     if (this.#isClosed) return Promise.reject(stopped());
-    const done = deferred<PasswordResult>();
+    const done = Promise.withResolvers<PasswordResult>();
     if (!this.#waiting[task.work.type].push(sender, { task, done })) return null;
     if (!this.#isBusy) void this.#work();
     return done.promise;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { slow } from '../../io/testing/tiers.ts';
@@ -133,27 +133,30 @@ test('a request that throws fails alone', () => {
   expect([user.errors, user.ran.length]).toEqual([[expect.any(SyntaxError)], 1]);
 });
 
-slow('every request ends once and in time, in the order of its sender and within the rate', () => {
-  const senders = [{}, {}, {}];
-  const step = fc.tuple(fc.constantFrom(...senders), fc.nat(200), fc.nat(800));
-  const longestMs = RATE_QUEUE_LIMITS.waitMsMax + RATE_QUEUE_LIMITS.turnMsMax;
-  fc.assert(
-    fc.property(fc.integer({ min: 1, max: 300 }), fc.array(step), (perSecond, steps) => {
-      const user = new Flooded(perSecond);
-      for (const [sender, count, pauseMs] of steps) {
-        user.send(count, { sender, isClerk: sender === senders[0] });
-        user.clock.advance(pauseMs);
-      }
-      user.clock.advance(longestMs);
-      const all = [...user.ran, ...user.refused];
-      expect([all.length, new Set(all.map(({ id }) => id)).size]).toEqual([user.sent, user.sent]);
-      expect(all.filter(({ waitedMs }) => waitedMs > longestMs)).toEqual([]);
-      expect(user.ran.filter(({ atMs }, n) => n > (atMs * perSecond) / 1000)).toEqual([]);
-      for (const sender of senders) {
-        const ids = user.ran.filter((each) => each.sender === sender).map(({ id }) => id);
-        expect(ids).toEqual(ids.toSorted((a, b) => a - b));
-      }
-      expect(user.clock.timers).toBe(0);
-    }),
-  );
-});
+slow(
+  'every request ends once and in time, in the order of its sender and within the rate',
+  async () => {
+    const senders = [{}, {}, {}];
+    const step = fc.tuple(fc.constantFrom(...senders), fc.nat(200), fc.nat(800));
+    const longestMs = RATE_QUEUE_LIMITS.waitMsMax + RATE_QUEUE_LIMITS.turnMsMax;
+    await fc.assert(
+      fc.property(fc.integer({ min: 1, max: 300 }), fc.array(step), (perSecond, steps) => {
+        const user = new Flooded(perSecond);
+        for (const [sender, count, pauseMs] of steps) {
+          user.send(count, { sender, isClerk: sender === senders[0] });
+          user.clock.advance(pauseMs);
+        }
+        user.clock.advance(longestMs);
+        const all = [...user.ran, ...user.refused];
+        expect([all.length, new Set(all.map(({ id }) => id)).size]).toEqual([user.sent, user.sent]);
+        expect(all.filter(({ waitedMs }) => waitedMs > longestMs)).toEqual([]);
+        expect(user.ran.filter(({ atMs }, n) => n > (atMs * perSecond) / 1000)).toEqual([]);
+        for (const sender of senders) {
+          const ids = user.ran.filter((each) => each.sender === sender).map(({ id }) => id);
+          expect(ids).toEqual(ids.toSorted((a, b) => a - b));
+        }
+        expect(user.clock.timers).toBe(0);
+      }),
+    );
+  },
+);

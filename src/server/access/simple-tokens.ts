@@ -1,7 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { Caller } from '../../api/index.ts';
 import { etcdError } from '../../etcd/index.ts';
-import { deferred } from '../../lib/index.ts';
 import { notEnabled, runAuthCommand, tokenInvalid } from './login-errors.ts';
 import { LOGIN_LIMITS } from './login-limits.ts';
 import { RecentMap } from './recent-map.ts';
@@ -49,7 +48,7 @@ export class SimpleTokens implements Tokens {
     const tokenHash = hashOf(token);
     const ttlMs = this.#ttlMs;
     const command = { type: 'login', name, tokenHash, revision, ttlMs } as const;
-    const committed = deferred<null>();
+    const committed = Promise.withResolvers<null>();
     const stopWaiting = early?.whenIssued(tokenHash, () => committed.resolve(null));
     const applied = runAuthCommand(execute, command);
     const refusal = await Promise.race([applied, committed.promise]).finally(stopWaiting);

@@ -1,6 +1,5 @@
 import { decodeAnswer, encodeCall, KvError } from '../../api/index.ts';
 import type { Io } from '../../io/index.ts';
-import { deferred } from '../../lib/index.ts';
 import { type Closers, ConfigError } from '../../member/index.ts';
 import type { ServerConfig } from '../config/config.ts';
 import type { SecuredPorts } from '../config/secured-ports.ts';
@@ -43,7 +42,7 @@ export interface Access {
 /** Starts the background tasks of access control. */
 export function startAccess(parts: AccessParts): Access {
   const { config, secured, io, closers, rootHash } = parts;
-  const { promise: refused, resolve: fail } = deferred<ConfigError>();
+  const { promise: refused, resolve: fail } = Promise.withResolvers<ConfigError>();
   const { requests, state } = parts.member;
   const firstRoot =
     rootHash === null
@@ -51,7 +50,7 @@ export function startAccess(parts: AccessParts): Access {
       : new FirstRoot({ ...io, requests, state, passwordHash: rootHash, fail });
   closers.add(async () => firstRoot?.close());
   const tls = secured.client?.tls;
-  const known = deferred<void>();
+  const known = Promise.withResolvers<void>();
   let publicHost = state.rows()?.auth().enabled === true ? null : parts.publicHost;
   if (publicHost === null) known.resolve();
   const endReport = reportExposure({
@@ -107,7 +106,7 @@ export function openLogin({ member, io, tokens, passwords }: OpenLoginParts): Lo
     hasLeader: () => member.requests.hasLeader,
     passwords,
     confirm: () => {
-      const { promise, resolve, reject } = deferred<void>();
+      const { promise, resolve, reject } = Promise.withResolvers<void>();
       const stopWaiting = early.whenCurrent(resolve);
       service.read(CONFIRMATION, (bytes) => {
         const answer = decodeAnswer(bytes);

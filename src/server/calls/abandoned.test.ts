@@ -1,7 +1,7 @@
 import { afterEach, expect, test, vi } from 'vitest';
 import * as call from '../../etcd/testing/exchanges.ts';
 import { Pacer } from '../../io/index.ts';
-import { deferred, utf8Bytes, type Work } from '../../lib/index.ts';
+import { utf8Bytes, type Work } from '../../lib/index.ts';
 import { b64, type TestMember, testMember } from './testing/member.ts';
 
 afterEach(() => void vi.restoreAllMocks());
@@ -64,7 +64,11 @@ const STARTS: Record<string, Start> = {
 /** Holds the next long work after its first step. The result counts its further steps. */
 async function holdWork(): Promise<() => Promise<number>> {
   const { run } = Pacer.prototype;
-  const [held, released, steps] = [deferred<void>(), deferred<void>(), deferred<number>()];
+  const [held, released, steps] = [
+    Promise.withResolvers<void>(),
+    Promise.withResolvers<void>(),
+    Promise.withResolvers<number>(),
+  ];
   function* counted<Result>(work: Work<Result>): Work<Result> {
     let count = 0;
     try {

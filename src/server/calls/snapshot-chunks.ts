@@ -1,6 +1,6 @@
 import { GrpcError } from '../../grpc/index.ts';
 import type { Log, Pace, ScratchFile, Work } from '../../io/index.ts';
-import { asError, asStep, deferred } from '../../lib/index.ts';
+import { asError, asStep } from '../../lib/index.ts';
 import type { SnapshotLimits } from '../base/limits.ts';
 import type { OpenedSnapshot } from '../member/member-snapshots.ts';
 
@@ -22,7 +22,7 @@ export class SnapshotChunks {
   #file: ScratchFile | null = null;
   /** The unsent chunks in the file, and then the end or the failure. */
   readonly #spooled: ({ offset: number; length: number } | null | Error)[] = [];
-  #progress = deferred<void>();
+  #progress = Promise.withResolvers<void>();
   #isClosed = false;
 
   constructor(opened: OpenedSnapshot, parts: ChunksParts) {
@@ -70,7 +70,7 @@ export class SnapshotChunks {
   async #spool(): Promise<void> {
     try {
       this.#file = await this.#opened.openScratch();
-      for (let offset = 0; ; ) {
+      for (let offset = 0; ;) {
         const data = await this.#parts.pacer.run('urgent', this.#read());
         if (data === null) return this.#offer(null);
         await this.#file.write(offset, [data]);
@@ -87,6 +87,6 @@ export class SnapshotChunks {
   #offer(item: { offset: number; length: number } | null | Error): void {
     this.#spooled.push(item);
     this.#progress.resolve();
-    this.#progress = deferred<void>();
+    this.#progress = Promise.withResolvers<void>();
   }
 }

@@ -3,7 +3,7 @@ import { SNAPSHOT_CHUNK, SNAPSHOT_REQUEST } from '../../api/index.ts';
 import { type GrpcCall, GrpcError, type GrpcStream } from '../../grpc/index.ts';
 import { memoryDisk, openScratchFile, Pacer, silentLog } from '../../io/index.ts';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
-import { DecodeError, deferred } from '../../lib/index.ts';
+import { DecodeError } from '../../lib/index.ts';
 import type { SnapshotReader } from '../../replica/index.ts';
 import { StoreError } from '../../store/index.ts';
 import type { OpenedSnapshot } from '../member/member-snapshots.ts';
@@ -242,7 +242,7 @@ describe('a snapshot that is streamed', () => {
   });
 
   test('is let go of when the client leaves before it has begun', async () => {
-    const opening = deferred<OpenedSnapshot>();
+    const opening = Promise.withResolvers<OpenedSnapshot>();
     const reader = new FakeReader(3);
     const { clock, call } = world(() => opening.promise);
     const { stream, handlers } = call();

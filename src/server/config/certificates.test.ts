@@ -6,7 +6,6 @@ import { type ClerkTls, fetchMembers } from '../../client/index.ts';
 import { fetchPage } from '../../doctor/page.ts';
 import { openNetwork } from '../../embed/peers.ts';
 import { type Io, type Network, silentLog, systemClock, systemNetwork } from '../../io/index.ts';
-import { deferred } from '../../lib/index.ts';
 import { Closers } from '../../member/closers.ts';
 import { openTlsMaterial, tlsNetwork } from '../../tls/index.ts';
 import { Authority, type Issued, type Wanted } from '../../tls/testing/authority.ts';
@@ -97,7 +96,7 @@ async function peerNetwork(rules: PeerTlsOptions): Promise<Network> {
 
 /** How `network` treats a caller on the loopback that shows this certificate. */
 async function verdictOf(network: Network, issued: Issued): Promise<string> {
-  const [closers, verdict] = [closersOfTest(), deferred<string>()];
+  const [closers, verdict] = [closersOfTest(), Promise.withResolvers<string>()];
   const material = await openTlsMaterial({ ...io, files: authority.files(issued) });
   closers.add(async () => material.close());
   const listener = await network.listen({ host: '127.0.0.1', port: 0 }, (connection) => {

@@ -107,7 +107,7 @@ class Lines {
   /** The queue's groups that have a line. */
   async *groups(): AsyncGenerator<string> {
     const prefix = this.#keys.lines;
-    for (let from: string | null = prefix; from !== null; ) {
+    for (let from: string | null = prefix; from !== null;) {
       const first = this.#store.scan({ prefix, from }, { limit: 1, keysOnly: true });
       from = null;
       for await (const { key } of first) {
@@ -194,7 +194,7 @@ class Lines {
     store: QueueStore,
     ...[{ prefix, from }, options]: Parameters<QueueStore['scan']>
   ): AsyncGenerator<Entry> {
-    for (let left = options.limit; left > 0 && this.#rowsLeft > 0; ) {
+    for (let left = options.limit; left > 0 && this.#rowsLeft > 0;) {
       const limit = Math.min(left, PAGE_JOBS);
       const before = left;
       this.#rowsLeft -= LIMITS.deadlockRowsPerRead;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { encodeCommand, type Operation, prefixRange, singleKey } from '../../api/index.ts';
 import type { Rows } from '../../dashboard/index.ts';
@@ -59,7 +59,7 @@ function allPages<Row>(page: (from: Uint8Array) => Work<Rows<Row>>, from = ''): 
   return [...rows, ...(next === null ? [] : allPages(page, next))];
 }
 
-test('the tree has exactly the folders, counts and keys that readable keys imply', () => {
+test('the tree has exactly the folders, counts and keys that readable keys imply', async () => {
   const text = (minLength: number, maxLength: number) =>
     fc.string({ unit: fc.constantFrom('a', '/', '0', ':', ';'), minLength, maxLength });
   const keys = fc.uniqueArray(text(1, 6), { minLength: 20, maxLength: 300, size: 'max' });
@@ -101,7 +101,7 @@ test('the tree has exactly the folders, counts and keys that readable keys imply
       );
     },
   );
-  fc.assert(property, { numRuns: 50 });
+  await fc.assert(property, { numRuns: 50 });
 });
 
 slow('among 20 million keys, every scan stops early, in short steps, and says so', () => {
@@ -158,7 +158,7 @@ slow('a busy folder hides no deletion, and a large deletion gets its whole folde
   ]);
 });
 
-slow('a caller holds since the revision in which it got its permit', () => {
+slow('a caller holds since the revision in which it got its permit', async () => {
   const moves = fc.array(fc.integer({ min: 1, max: 6 }), { maxLength: 40, size: 'max' });
   const property = fc.property(fc.integer({ min: 1, max: 3 }), moves, (permits, callers) => {
     const operations = [...new Set(callers)].map(
@@ -183,7 +183,7 @@ slow('a caller holds since the revision in which it got its permit', () => {
     expect(shown ?? []).toEqual([...queue]);
     expect(row?.holding ?? 0).toBe(Math.min(permits, queue.size));
   });
-  fc.assert(property);
+  await fc.assert(property);
 });
 
 slow('a very large value is measured and read in pieces, before and after its flush', async () => {

@@ -38,7 +38,7 @@ export function* foldersOf(reader: Reader, branch: Branch): Work<Rows<FolderRow>
       row: { key: base64(folder), count: 0, hasMore: true },
     }));
   let cost = 0;
-  for (let open = tallies; open.length > 0 && cost < scannedMax; ) {
+  for (let open = tallies; open.length > 0 && cost < scannedMax;) {
     const share = Math.ceil((scannedMax - cost) / open.length);
     for (const { cursor, row } of open) {
       const before = cursor.cost;
@@ -171,7 +171,7 @@ function* groupsOf(
   const groups = new Map<number, Group>();
   const spent = (): number => cursor.cost / scannedMax + groups.size / deletionsExaminedMax;
   let isPartial = false;
-  for (let start = { key: prefix, spent: 0 }; spent() < 1; ) {
+  for (let start = { key: prefix, spent: 0 }; spent() < 1;) {
     const found = yield* cursor.take();
     if (found === null) return { groups, isPartial };
     const group = groups.get(found.id.revision) ?? {

@@ -190,7 +190,7 @@ interface OldKey {
 /** The next keys that the revision after `revision` deleted. Empty at the end. */
 function* deletedAfter(reader: Reader, cursor: KeyCursor, revision: number): Work<OldKey[]> {
   const page: OldKey[] = [];
-  for (let bytes = 0; page.length < aheadRowsMax && bytes < listedBytesMax; ) {
+  for (let bytes = 0; page.length < aheadRowsMax && bytes < listedBytesMax;) {
     const found = yield* cursor.take();
     if (found === null) break;
     if (found.id.revision !== revision + 1) continue;

@@ -1,7 +1,6 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { quorate } from '../../cli/testing/process.ts';
 import { systemDisk } from '../../io/index.ts';
-import { deferred } from '../../lib/index.ts';
 import { Members } from '../testing/members.ts';
 
 /* A cluster that answers reads, but takes no writes, must not look healthy. */
@@ -21,7 +20,7 @@ async function output(url: string, ...args: string[]): Promise<string> {
 /** Log writes below the `directories` wait for `resume`. Call it before the members start. */
 function hangingDisks(): { readonly directories: string[]; resume(): void } {
   const directories: string[] = [];
-  const resumed = deferred<void>();
+  const resumed = Promise.withResolvers<void>();
   const { open } = systemDisk;
   const spy = vi.spyOn(systemDisk, 'open').mockImplementation(async (path, options) => {
     const file = await open(path, options);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { encodeCall } from '../../api/index.ts';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
@@ -60,25 +60,28 @@ test('a member that closes holds nothing', () => {
   expect([member.proposed.length, member.clock.timers]).toEqual([2, 0]);
 });
 
-slow('commands arrive once and in order; only those of a flood wait, and not for long', () => {
-  const step = fc.record({
-    user: fc.constantFrom('busy', 'busy', 'calm', null, undefined),
-    role: fc.constantFrom('leader', 'leader', 'follower'),
-    pauseMs: fc.nat(HOLD_MS_MAX),
-  });
-  fc.assert(
-    fc.property(fc.array(step, { size: 'medium' }), (steps) => {
-      const member = new Flooded();
-      for (const { user, role, pauseMs } of steps) {
-        member.role = role;
-        member.send(user);
-        member.clock.advance(pauseMs);
-      }
-      member.clock.advance(HOLD_MS_MAX);
-      expect(member.proposed.map(({ id }) => id)).toEqual([...steps.keys()]);
-      for (const { id, waitedMs } of member.proposed) {
-        expect(waitedMs).toBeLessThanOrEqual(steps[id]?.user === 'busy' ? HOLD_MS_MAX : 0);
-      }
-    }),
-  );
-});
+slow(
+  'commands arrive once and in order; only those of a flood wait, and not for long',
+  async () => {
+    const step = fc.record({
+      user: fc.constantFrom('busy', 'busy', 'calm', null, undefined),
+      role: fc.constantFrom('leader', 'leader', 'follower'),
+      pauseMs: fc.nat(HOLD_MS_MAX),
+    });
+    await fc.assert(
+      fc.property(fc.array(step, { size: 'medium' }), (steps) => {
+        const member = new Flooded();
+        for (const { user, role, pauseMs } of steps) {
+          member.role = role;
+          member.send(user);
+          member.clock.advance(pauseMs);
+        }
+        member.clock.advance(HOLD_MS_MAX);
+        expect(member.proposed.map(({ id }) => id)).toEqual([...steps.keys()]);
+        for (const { id, waitedMs } of member.proposed) {
+          expect(waitedMs).toBeLessThanOrEqual(steps[id]?.user === 'busy' ? HOLD_MS_MAX : 0);
+        }
+      }),
+    );
+  },
+);

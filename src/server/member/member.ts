@@ -7,7 +7,7 @@ import type {
 } from '../../api/index.ts';
 import { Pacer } from '../../io/index.ts';
 import type { OperationTally } from '../../kv/index.ts';
-import { deferred, rethrow } from '../../lib/index.ts';
+import { rethrow } from '../../lib/index.ts';
 import { MemberCore, MemberRemovedError, removalOf } from '../../member/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import type { ReadIndexes, Replica, ReplicaStatus } from '../../replica/index.ts';
@@ -87,7 +87,7 @@ export class Member {
   readonly #forwarder: Forwarder;
   /** Reports the error and stops the member. */
   readonly #stopFor: (error: Error) => void;
-  readonly #ready = deferred<void>();
+  readonly #ready = Promise.withResolvers<void>();
   #closing: Promise<void> | null = null;
   #leader: MemberId | null = null;
   #leaderChanges = 0;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import {
   decodeAnswer,
@@ -58,12 +58,8 @@ test('a write in parts ends like a whole one, whatever its seq and its rights ar
     acks: fc.boolean(),
     isAllowed: fc.boolean(),
   });
-  const property = fc.asyncProperty(
-    fc.array(write),
-    fc.constantFrom(3, 4, 5),
-    async (writes, level) => {
-      expect(await answersTo(writes, level, 8)).toEqual(await answersTo(writes, level, 1_000));
-    },
-  );
+  const property = fc.property(fc.array(write), fc.constantFrom(3, 4, 5), async (writes, level) => {
+    expect(await answersTo(writes, level, 8)).toEqual(await answersTo(writes, level, 1_000));
+  });
   await fc.assert(property, { numRuns: 40 });
 });

@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest';
 import { slow } from '../../io/testing/tiers.ts';
-import { deferred } from '../../lib/index.ts';
 import { testMember } from '../calls/testing/member.ts';
 import { readyOf } from './when-ready.ts';
 
@@ -16,7 +15,7 @@ slow('whenReady resolves with a leader, also after the member has closed', async
 });
 
 test('ready rejects if the member fails or closes first, and nobody has to await it', async () => {
-  const stopped = deferred<Error | null>();
+  const stopped = Promise.withResolvers<Error | null>();
   const ready = readyOf(NEVER, stopped.promise);
   void readyOf(NEVER, stopped.promise);
   stopped.resolve(new Error('disk failed'));

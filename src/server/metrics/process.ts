@@ -1,4 +1,4 @@
-import { type IntervalHistogram, monitorEventLoopDelay } from 'node:perf_hooks';
+import { type Histogram, monitorEventLoopDelay } from 'node:perf_hooks';
 import { collectDefaultMetrics, Gauge, type Registry } from 'prom-client';
 import { type Log, OptionalTask } from '../../io/index.ts';
 
@@ -7,7 +7,7 @@ const PROBE_MS = 100;
 /** prom-client's own probe cannot be turned off, and it reports its interval as lag. */
 const NEVER_MS = 2 ** 31 - 1;
 
-type Reading = (delays: IntervalHistogram) => number;
+type Reading = (delays: Histogram) => number;
 
 const lagNs = (delayNs: number): number => Math.max(0, delayNs - PROBE_MS * 1e6);
 

@@ -13,7 +13,7 @@ function open(otherKeys: number) {
   const reads = vi.spyOn(view, 'keys');
   const search = () => {
     reads.mockClear();
-    for (const work = namespaces.search(() => view); ; ) {
+    for (const work = namespaces.search(() => view); ;) {
       const { done, value } = work.next();
       if (done) return { ...value, keys: reads.mock.results.flatMap((read) => read.value).length };
     }

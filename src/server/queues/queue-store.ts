@@ -18,7 +18,7 @@ import type { RangeOptions, Span } from '../../client/index.ts';
 import { randomLeaseId, rangeOf, rangeOutcomeOf, txnOf } from '../../client/internal.ts';
 import type { Random, Work } from '../../io/index.ts';
 import type { QueueStore } from '../../jobs/index.ts';
-import { asStep, assert, deferred } from '../../lib/index.ts';
+import { asStep, assert } from '../../lib/index.ts';
 
 /* Lets the dashboard and the metrics use the recipe `queue` inside a member, without a clerk. */
 
@@ -39,7 +39,7 @@ export function queueStoreOf(parts: StoreParts): QueueStore {
   return {
     range: async (span, options) => rangeOutcomeOf(await read(parts, span, options), 'text'),
     async *scan({ prefix, from: first }, options) {
-      for (let [from, left] = [first, options.limit]; left > 0; ) {
+      for (let [from, left] = [first, options.limit]; left > 0;) {
         const limit = Math.min(left, PAGE_KEYS_MAX);
         const page = await read(parts, { prefix, from }, { ...options, limit });
         const { entries, more } = rangeOutcomeOf(page, 'text');
@@ -66,7 +66,7 @@ async function read(parts: StoreParts, span: Span, options: RangeOptions): Promi
   const query: Query = { serializable: true, call, query: range, ...(page && { page }) };
   const refusal = validateQuery(query);
   if (refusal !== null) throw new KvError(refusal.code, refusal.message);
-  const reply = deferred<Uint8Array>();
+  const reply = Promise.withResolvers<Uint8Array>();
   await paced(asStep(() => void service.read(query, reply.resolve)));
   const answer = answerOf(await reply.promise);
   assert(answer.type === 'range', 'a range got another answer');

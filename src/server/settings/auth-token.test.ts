@@ -1,5 +1,5 @@
 import { homedir } from 'node:os';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { parseAuthToken } from './auth-token.ts';
 
@@ -7,9 +7,9 @@ const file = fc.stringMatching(/^[\w./=-][\w ./=-]{0,20}[\w./-]$/);
 const gap = fc.constantFrom('', ' ', '  ', '\n', '\r\n');
 const quote = fc.constantFrom('', '"', "'");
 
-test('jwt is read as it is written, in any order, with spaces, quotes and commas too many', () => {
+test('jwt is read as it is written, in any order, with spaces, quotes and commas too many', async () => {
   const settings = fc.record({ publicKeyFile: file, privateKeyFile: file });
-  fc.assert(
+  await fc.assert(
     fc.property(settings, fc.nat(5), gap, quote, ({ publicKeyFile, privateKeyFile }, at, s, q) => {
       const items = [
         `${s}pub-key${s}=${s}${q}${publicKeyFile}${q}`,
@@ -28,7 +28,7 @@ test('jwt is read as it is written, in any order, with spaces, quotes and commas
   );
 });
 
-test('any text is a setting, or one line says what is right', () => {
+test('any text is a setting, or one line says what is right', async () => {
   const word = fc.constantFrom(
     'jwt',
     'simple',
@@ -44,7 +44,7 @@ test('any text is a setting, or one line says what is right', () => {
     fc.string(),
     fc.array(fc.oneof(word, fc.string({ maxLength: 3 }))).map((words) => words.join('')),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(text, (given) => {
       try {
         const parsed = parseAuthToken(given);

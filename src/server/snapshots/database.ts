@@ -104,7 +104,7 @@ function readExactly(
   { offset, length }: { offset: number; length: number },
 ): Uint8Array {
   const bytes = new Uint8Array(length);
-  for (let filled = 0; filled < length; ) {
+  for (let filled = 0; filled < length;) {
     const got = readSync(fd, bytes, filled, length - filled, offset + filled);
     if (got === 0) throw new SnapshotError(`it ends at byte ${offset + filled}`);
     filled += got;

@@ -127,7 +127,7 @@ export async function* readChunks(
   try {
     const { size } = await file.stat();
     const buffer = new Uint8Array(READ_BYTES);
-    for (let bytes = 0; ; ) {
+    for (let bytes = 0; ;) {
       signal?.throwIfAborted();
       const { bytesRead } = await file.read(buffer, 0, READ_BYTES, bytes).catch((cause) => {
         throw failed(cause);

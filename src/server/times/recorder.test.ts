@@ -1,6 +1,6 @@
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, onTestFinished, test } from 'vitest';
 import { revisionAt, timeOfRevision } from '../../api/index.ts';
 import { silentLog } from '../../io/index.ts';
@@ -168,7 +168,7 @@ test.each([
   expect([world.saved.life, world.ago(15_000)?.revision]).toEqual([LIFE, revision]);
 });
 
-slow('no answer is from after the asked time, or much older than it admits', () => {
+slow('no answer is from after the asked time, or much older than it admits', async () => {
   const kind = fc.constantFrom('write', 'burst', 'cut', 'paused', 'down', 'ahead', 'back');
   const steps = fc.array(fc.tuple(kind, fc.integer({ min: 300, max: 9_000 })), { size: 'medium' });
   const property = fc.property(steps, (all) => {
@@ -191,7 +191,7 @@ slow('no answer is from after the asked time, or much older than it admits', () 
     });
     expect(wrong).toEqual([]);
   });
-  fc.assert(property, { numRuns: sampled(100) });
+  await fc.assert(property, { numRuns: sampled(100) });
 });
 
 slow('a busy member keeps a bounded map, which is finer for recent times', () => {

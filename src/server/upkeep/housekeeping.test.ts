@@ -138,7 +138,7 @@ function store(count: number, keyOf: (n: number) => string): void {
 slow('a fast writer waits, is never refused, and causes one warning', async () => {
   keepHouse(null);
   const outcomes: string[] = [];
-  for (let sent = 0; sent < 800; ) {
+  for (let sent = 0; sent < 800;) {
     if (outcomes.length === sent)
       for (const end = sent + 4; sent < end; sent++) send(commandOf(putOf('k')), outcomes);
     await pass(20);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { RESERVE_ENDS } from '../../api/index.ts';
 import { sampled, slow } from '../../io/testing/tiers.ts';
@@ -63,17 +63,17 @@ function acceptsAll(scene: Scene, onPlan = (_: SpacePlan): void => {}): boolean 
   return true;
 }
 
-test('writes that are accepted without holds are accepted with them', () => {
+test('writes that are accepted without holds are accepted with them', async () => {
   const fits = SCENES.filter((scene) => acceptsAll({ ...scene, holds: [] }));
   const property = fc.property(fits, (scene) => acceptsAll(scene));
-  fc.assert(property, { numRuns: sampled(100) });
+  await fc.assert(property, { numRuns: sampled(100) });
 });
 
-slow('a full store with removable history regains room', () => {
-  fc.assert(fc.property(SCENES, (scene) => acceptsAll({ ...scene, retention: null })));
+slow('a full store with removable history regains room', async () => {
+  await fc.assert(fc.property(SCENES, (scene) => acceptsAll({ ...scene, retention: null })));
 });
 
-slow('no hold ends while there is room, and no history goes before its retention', () => {
+slow('no hold ends while there is room, and no history goes before its retention', async () => {
   const check = (scene: Scene, { compaction, measured }: SpacePlan): void => {
     if (compaction === null || compaction === 'later') return;
     expect(compaction.revision).toBeLessThanOrEqual(measured.revision - (scene.retention ?? 0));
@@ -83,12 +83,17 @@ slow('no hold ends while there is room, and no history goes before its retention
       if (measured.disk !== 'blocked') expect(keptBytes).toBeGreaterThan(roomBytes);
     }
   };
-  fc.assert(fc.property(SCENES, (scene) => void acceptsAll(scene, (plan) => check(scene, plan))));
+  await fc.assert(
+    fc.property(SCENES, (scene) => void acceptsAll(scene, (plan) => check(scene, plan))),
+  );
 });
 
-test('the reserve begins at the quota, and only live data beyond it move its later parts', () => {
+test('the reserve begins at the quota, and only live data beyond it move its later parts', async () => {
   const MIB = 1024 * 1024;
-  const empty = { ...measure(fc.sample(SCENES, 1)[0] as Scene, {}), quotaBytes: 4 * MIB };
+  const empty = {
+    ...measure((await fc.sample(SCENES, { numRuns: 1 }))[0] as Scene, {}),
+    quotaBytes: 4 * MIB,
+  };
   const openParts = (startMib: number, nowMib: number, revision = 0): number => {
     const found = { ...empty, revision, holds: [], hasRetention: true, agedRevision: 0 };
     const first = planSpace(null, { ...found, flushedBytes: startMib * MIB });
@@ -101,8 +106,8 @@ test('the reserve begins at the quota, and only live data beyond it move its lat
   expect(openParts(100, 100, 7), 'retained history may be the reserve of the last start').toBe(0);
 });
 
-test('a state is full from its quota down to 95 %, and never without a quota', () => {
-  const empty = measure(fc.sample(SCENES, 1)[0] as Scene, {});
+test('a state is full from its quota down to 95 %, and never without a quota', async () => {
+  const empty = measure((await fc.sample(SCENES, { numRuns: 1 }))[0] as Scene, {});
   let plan: SpacePlan | null = null;
   const levels = [799, 999, 1_000, 950, 949, 10].map((flushedBytes) => {
     plan = planSpace(plan, { ...empty, flushedBytes });

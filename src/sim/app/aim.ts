@@ -1,5 +1,5 @@
 import { decodeCommand, type ExecuteRequest } from '../../api/index.ts';
-import { deferred, unreachable } from '../../lib/index.ts';
+import { unreachable } from '../../lib/index.ts';
 import type { Harm } from '../world/faults/faults.ts';
 import type { FaultKind } from '../world/plan.ts';
 import { setClock, setReach } from './faults.ts';
@@ -164,7 +164,7 @@ export class AimedFaults {
   /** Running code cannot be stopped. So it is cut off now, and ends in the next event. */
   #kill(own: Incarnation, when: string, downMs: number): void {
     const { machine } = own;
-    this.#held.set(own, deferred<void>().promise);
+    this.#held.set(own, Promise.withResolvers<void>().promise);
     setReach(this.#scene, machine, 'silent');
     this.#later(0, () => {
       setReach(this.#scene, machine, 'reachable');
@@ -211,7 +211,7 @@ export class AimedFaults {
   }
 
   #pause(own: Incarnation, when: string, lastsMs: number): void {
-    const { promise, resolve } = deferred<void>();
+    const { promise, resolve } = Promise.withResolvers<void>();
     this.#held.set(own, promise);
     own.process.pause();
     own.after(0, resolve);

@@ -1,5 +1,5 @@
 import { isPromise } from 'node:util/types';
-import { asError, deferred } from '../../lib/index.ts';
+import { asError } from '../../lib/index.ts';
 import type { Journal } from './journal.ts';
 
 type Work = (...given: unknown[]) => unknown;
@@ -35,7 +35,7 @@ export function toldSchedule(journal: Journal, who: string, what: string, work: 
 
 function toldRun(journal: Journal, who: string, text: string, work: Work): Work {
   return (...given) => {
-    const { promise: answer, resolve, reject } = deferred<unknown>();
+    const { promise: answer, resolve, reject } = Promise.withResolvers<unknown>();
     journal.tell(who, {
       text: () => text,
       answer,

@@ -2,7 +2,7 @@ import { createHook } from 'node:async_hooks';
 
 /* Checks all that timers.ts assumes about Node's timers, which is no public interface. */
 
-const TESTED_NODES = '20 to 26';
+const TESTED_NODES = '26';
 const NATIVE = /\[native code\]/;
 const DELAY_MS = 70_000;
 const CHANGED_MS = 80_000;

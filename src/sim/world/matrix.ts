@@ -12,9 +12,7 @@ import { FAULT_KINDS, type FaultKind } from './plan.ts';
 
 /** Client calls: every command and query of quorate.v1, their parts, and `status`. */
 export type ClientCall =
-  | AnyCall
-  | `step ${TxnOperation['type']}`
-  | `condition ${Compare['operand']['target']}`;
+  AnyCall | `step ${TxnOperation['type']}` | `condition ${Compare['operand']['target']}`;
 
 type AnyCall =
   | Exclude<Command['type'], 'operation'>

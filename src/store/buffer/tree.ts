@@ -122,7 +122,7 @@ export class Tree {
   #unshare(key: Uint8Array, shared: Set<Node>): void {
     this.#recent = null;
     this.#root = unshared(this.#root, shared);
-    for (let node = this.#root; shared.size > 0 && !(node instanceof Page); ) {
+    for (let node = this.#root; shared.size > 0 && !(node instanceof Page);) {
       const at = childIndex(node, key);
       node.children[at] = unshared(childAt(node, at), shared);
       node = childAt(node, at);

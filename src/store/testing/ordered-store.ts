@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { sampled } from '../../io/testing/tiers.ts';
 import { bytesKey, compareBytes, Prng } from '../../lib/index.ts';
@@ -150,7 +150,7 @@ function testRanges(create: Create): void {
 function testAgainstModel(create: Create, runs: number): void {
   test('any steps leave what a sorted array holds after them', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(step(), { maxLength: 120 }), async (steps) => {
+      fc.property(fc.array(step(), { maxLength: 120 }), async (steps) => {
         await withStore(create, (store) => {
           const model = new SortedArray();
           for (const next of steps) run(store, model, next);

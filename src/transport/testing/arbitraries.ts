@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { ConfChange, Entry, MemberChange, Message } from '../../raft/index.ts';
 import type { BulkMessage, PeerMessage } from '../types.ts';
 

@@ -29,16 +29,7 @@ export type Abort = 'timeout' | 'cancel' | 'other';
  * - `section`, `permit`: the function of a lock or of a semaphore.
  */
 type Kind =
-  | 'run'
-  | 'step'
-  | 'wait'
-  | 'child'
-  | 'attempt'
-  | 'effect'
-  | 'read'
-  | 'race'
-  | 'section'
-  | 'permit';
+  'run' | 'step' | 'wait' | 'child' | 'attempt' | 'effect' | 'read' | 'race' | 'section' | 'permit';
 
 export interface Span {
   readonly kind: Kind;

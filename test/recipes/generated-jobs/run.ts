@@ -113,7 +113,7 @@ class Play implements Outside {
   /** Takes samples. Returns true once no job is pending, and false if some are stuck. */
   async #watch(): Promise<boolean> {
     const { log } = this;
-    for (let activeMs = log.nowMs, spans = 0; ; ) {
+    for (let activeMs = log.nowMs, spans = 0; ;) {
       await sleep(SAMPLE_MS);
       if (this.#failure !== null) throw this.#failure.error;
       const [startMs, hasTasks] = [log.nowMs, this.#tasks > 0];

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { seedsOr, sized } from '../../../src/io/testing/variables.ts';
 import { collectWarnings, HOUR_MS } from '../../../src/jobs/testing/job-scene.ts';
-import { deferred, Prng } from '../../../src/lib/index.ts';
+import { Prng } from '../../../src/lib/index.ts';
 import { type JobHandler, queue, type WorkOptions } from '../../../src/recipes/index.ts';
 import { sleep, withQuota } from '../backlogs/run.ts';
 import { ENTRY_MS, QUOTA_BYTES, WAYS, type Way, type World } from './ways.ts';
@@ -73,7 +73,7 @@ async function cross(world: Pick<World, 'clerk'>, way: Way, rule: Rule, seed: nu
   const random = new Prng(seed);
   const limit = 2 + random.below(2);
   const ids = Array.from({ length: 2 * limit + 1 + random.below(2) }, (_, n) => `${n}`);
-  const [jobs, release] = [queue(world.clerk, 'q'), deferred<void>()];
+  const [jobs, release] = [queue(world.clerk, 'q'), Promise.withResolvers<void>()];
   const stops: (() => Promise<void>)[] = [];
   const others: typeof stops = [];
   const [starts, failed] = [new Map<string, number[]>(), new Set<string>()];

@@ -1,11 +1,13 @@
-import { createSecretKey, generateKeyPairSync, type KeyPairKeyObjectResult } from 'node:crypto';
+import { createSecretKey, generateKeyPairSync, type KeyObject } from 'node:crypto';
 import type { SignMethod } from '../../jwt/jwt.ts';
 
+type KeyPair = Record<'publicKey' | 'privateKey', KeyObject>;
+
 /** Making a pair takes up to a second, so all methods of RSA share one. */
-let rsa: KeyPairKeyObjectResult | null = null;
+let rsa: KeyPair | null = null;
 
 /** Keys that fit the method. The secret of HS is shorter than any digest. */
-export function keyPair(method: SignMethod): KeyPairKeyObjectResult {
+export function keyPair(method: SignMethod): KeyPair {
   if (method.startsWith('HS')) {
     const secret = createSecretKey(Buffer.from('a secret that all members have\n'));
     return { publicKey: secret, privateKey: secret };
