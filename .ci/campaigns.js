@@ -289,7 +289,7 @@ export const CAMPAIGNS = [
     name: 'platforms',
     part: 4,
     phase: 'last',
-    commands: ['windows', 'musl', 'arm64'].map((name) => `.ci/platforms ${name}`),
+    commands: ['musl', 'arm64'].map((name) => `.ci/platforms ${name}`),
     guards: [
       ...src('io options tls store wal transport member server cli'),
       'package.json',

@@ -7,8 +7,8 @@ declare -A debian=(
   [faults]='gcc libc6-dev strace'
   [system]='haproxy nginx openssl procps postgresql prometheus'
   [image]='buildah debootstrap iproute2'
-  [platforms]='wine wine64 musl musl-tools qemu-user libc6-arm64-cross libstdc++6-arm64-cross
-    gcc libc6-dev binutils'
+  [platforms]='musl musl-tools qemu-user libc6-arm64-cross libstdc++6-arm64-cross
+    libatomic1-arm64-cross gcc libc6-dev binutils'
   [dashboard]='chromium fonts-dejavu-core'
 )
 if [ -n "${CHROMIUM:-}" ]; then debian[dashboard]='fonts-dejavu-core'; fi

@@ -60,6 +60,7 @@ jobs:
           node-version: 26
       - run: npm ci
       - run: node test/install/program.mjs
+      - run: node test/platforms/tour.mjs
       - run: npm run demo
       - run: npm test
 

@@ -56,9 +56,10 @@ export async function lock(rig) {
     '(a|b)>c',
     'c:\\d e\\',
     'a\\"b',
+    '%OS%',
+    '50%',
+    '%OS:a=b%',
   ];
-  // Wine's cmd.exe expands variables again and again, so no quoting protects a percent sign there.
-  if (process.env.WINEPREFIX === undefined) args.push('%OS%', '50%', '%OS:a=b%');
   const output = await rig.start('lock', 'l', ...flags, '--', script, ...args).finish(7);
   assert.equal(output, JSON.stringify(args));
   const missing = rig.start('lock', 'l', ...flags, '--', 'no-such-command');
