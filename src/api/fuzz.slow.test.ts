@@ -167,7 +167,7 @@ describe('bytes of an enemy', () => {
     }
   });
 
-  test('every decoded message has a canonical form, which decodes and encodes to itself', async () => {
+  test('every decoded message has a canonical form, which survives the codec', async () => {
     const prng = new Prng(SEED + 2);
     let decoded = 0;
     for (const sample of await corpus()) {

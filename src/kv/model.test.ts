@@ -68,7 +68,7 @@ const REACHED = [
   ...['SESSION_WINDOW_FULL', 'repeated', 'resumed', 'taken back'],
 ];
 
-test('random batches: answers, reads of every revision and hashes are those of the model', async () => {
+test('random batches: answers, reads of every revision and hashes match the model', async () => {
   const reached = new Map<string, number>();
   await fc.assert(
     fc.property(fc.array(batch(), { maxLength: 30, size: 'max' }), (batches) => {

@@ -59,7 +59,7 @@ const arbReadTxn: fc.Memo<Txn> = fc.memo((depth) => {
   });
 });
 
-test('a transaction that reads is answered the same as a query and as an entry of the log', async () => {
+test('a transaction that reads gets the same answer as a query and as a log entry', async () => {
   const arbPuts = fc.array(fc.tuple(arbKey, arbKey), { maxLength: 6 });
   const check = fc.property(arbPuts, arbReadTxn(3), (puts, txn) => {
     const machine = new KvStateMachine({ store: memoryStore() });

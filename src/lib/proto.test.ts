@@ -264,7 +264,7 @@ describe('ProtoReader', () => {
   });
 });
 
-test('tolerantUint accepts exactly what an older version skips, and ends at the same byte', async () => {
+test('tolerantUint accepts just what an older version skips, up to the same byte', async () => {
   const outcome = (bytes: Uint8Array, read: (reader: ProtoReader) => void): unknown => {
     const reader = new ProtoReader(bytes, 1);
     try {

@@ -155,7 +155,7 @@ describe('golden bytes: what older versions wrote stays readable', () => {
 });
 
 describe('bytes that follow no format are refused', () => {
-  test('any cut and any flipped bit gives a value or a DecodeError, never anything else', async () => {
+  test('any cut and any flipped bit gives either a value or a DecodeError', async () => {
     await fc.assert(
       fc.property(entry, fc.nat(), fc.nat(7), (value, at, bit) => {
         const wire = encoded(encodeEntry, value);

@@ -66,7 +66,7 @@ function quorumsCanMiss(a: ConfState, b: ConfState): boolean {
 }
 
 describe('any sequence of changes', () => {
-  test('keeps the configuration valid, and consecutive quorums meet (Raft §6, thesis §4.1)', async () => {
+  test('stays valid, and consecutive quorums meet (Raft §6, thesis §4.1)', async () => {
     await fc.assert(
       fc.property(fc.array(anyChange, { maxLength: 12 }), (changes) => {
         let current = THREE;

@@ -7,7 +7,7 @@ const file = fc.stringMatching(/^[\w./=-][\w ./=-]{0,20}[\w./-]$/);
 const gap = fc.constantFrom('', ' ', '  ', '\n', '\r\n');
 const quote = fc.constantFrom('', '"', "'");
 
-test('jwt is read as it is written, in any order, with spaces, quotes and commas too many', async () => {
+test('jwt is read as written, in any order, with extra spaces, quotes and commas', async () => {
   const settings = fc.record({ publicKeyFile: file, privateKeyFile: file });
   await fc.assert(
     fc.property(settings, fc.nat(5), gap, quote, ({ publicKeyFile, privateKeyFile }, at, s, q) => {

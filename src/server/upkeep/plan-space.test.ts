@@ -88,7 +88,7 @@ slow('no hold ends while there is room, and no history goes before its retention
   );
 });
 
-test('the reserve begins at the quota, and only live data beyond it move its later parts', async () => {
+test('the reserve begins at the quota, and only live data beyond it move its rest', async () => {
   const MIB = 1024 * 1024;
   const empty = {
     ...measure((await fc.sample(SCENES, { numRuns: 1 }))[0] as Scene, {}),
