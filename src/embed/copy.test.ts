@@ -39,6 +39,13 @@ test('a URL, an error and a class with a tag keep their content', () => {
   expect([copy.url === state.url, copy.error.limits === error.limits]).toEqual([false, false]);
 });
 
+test('values of Temporal and the parameters of a URL keep their content', () => {
+  const state = { day: Temporal.PlainDate.from('2030-01-02'), query: new URLSearchParams('a=1') };
+  const copy = copyOf(state) as typeof state;
+  copy.query.append('b', '2');
+  expect([copy.day, copy.query, state.query].map(String)).toEqual(['2030-01-02', 'a=1&b=2', 'a=1']);
+});
+
 test('a cycle is copied, and a live iterator is refused', () => {
   const list: unknown[] = [];
   list.push(list);

@@ -11,6 +11,8 @@ export function copyOf(value: unknown, copies = new Map<object, unknown>()): unk
   if (value instanceof Promise) return value.then((result) => copyOf(result));
   if (Buffer.isBuffer(value)) return Buffer.from(value);
   if (value instanceof URL) return new URL(value);
+  if (value instanceof URLSearchParams) return new URLSearchParams(value);
+  if (isTemporal(value)) return value;
   if (isBuiltIn(value)) return structuredClone(value);
   const inner = (part: unknown): unknown => copyOf(part, copies);
   const known = <T>(copy: T): T => {
@@ -39,6 +41,11 @@ export function copyOf(value: unknown, copies = new Map<object, unknown>()): unk
   );
   for (const name of Object.keys(copy)) copy[name] = inner(copy[name]);
   return Object.setPrototypeOf(copy, Object.getPrototypeOf(value));
+}
+
+/** Such a value cannot be changed, so it needs no copy. */
+function isTemporal(value: object): boolean {
+  return String(Reflect.get(value, Symbol.toStringTag)).startsWith('Temporal.');
 }
 
 /** True if the object's content is not in its fields. `structuredClone` copies or refuses it. */
