@@ -143,7 +143,7 @@ async function leaderLast(machines) {
 }
 
 /**
- * Each line above `info` is a fault, except the warning about an old Node, which every start prints.
+ * Each line above `info` is a fault.
  *
  * @param {Machine} machine @param {Journal} journal
  */
@@ -153,7 +153,6 @@ function checkLog({ member: { spec } }, journal) {
     if (fields.level === 'info') continue;
     const atMs = time === null ? undefined : new Date(time).getTime();
     const text = `${spec.name} ${JSON.stringify(fields)}`;
-    if (/^Node v[\d.]+ gets no security fixes/.test(fields.msg)) journal.note(text, atMs);
-    else journal.fault('members', text, atMs);
+    journal.fault('members', text, atMs);
   }
 }

@@ -26,6 +26,6 @@ export async function watchWrites(watcher: WriteWatcher, work: () => unknown): P
 
 /** The watcher of the running code. Null for none. */
 export function writeWatcher(): WriteWatcher | null {
-  const watcher = active.size === 0 ? undefined : storage.getStore();
+  const watcher = storage.getStore();
   return watcher !== undefined && active.has(watcher) ? watcher : null;
 }

@@ -211,9 +211,9 @@ onLinux('a healthy start causes no warning', async () => {
   const setting = 'echo election-timeout: 5000 >> /etc/quorate/quorate.yaml';
   for (const result of await machines.deploy(setting)) expectSuccess(result);
   await runAll([`${AS_ROOT}quorate put kept forever`]);
-  // A disk that is busy with other tests may be named, and so may the machine's old Node.
+  // A disk that is busy with other tests may be named.
   const warnings = FOUNDERS.flatMap((host) => machines.complaints(host));
-  expect(warnings.filter((line) => !/disk|gets no security fixes/.test(line))).toEqual([]);
+  expect(warnings.filter((line) => !line.includes('disk'))).toEqual([]);
 });
 
 onLinux.each(LIVES.map((life) => [life.map(({ heading }) => heading).join(', '), life] as const))(
