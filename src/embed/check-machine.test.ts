@@ -16,7 +16,7 @@ function storing(value: () => unknown): () => List {
 }
 
 test('a correct machine passes, and the global clock and randomness are put back', () => {
-  const sources = () => [Date, Math.random, performance.now, process.hrtime];
+  const sources = () => [Date, Temporal.Now.instant, Math.random, performance.now, process.hrtime];
   const before = sources();
   checkMachine(() => new List(), COMMANDS);
   checkMachine(
@@ -35,6 +35,7 @@ test('a correct machine passes, and the global clock and randomness are put back
 test.each([
   ['Date', () => Math.floor(Date.now() / 86_400_000)],
   ['Date', () => new Date().getUTCHours()],
+  ['Temporal.Now', () => Temporal.Now.plainDateISO('UTC').toString()],
   ['Math.random', () => Math.random() < 0.5],
   ['performance.now', () => performance.now() > 1e6],
   ['process.hrtime', () => process.hrtime()[0]],

@@ -1,3 +1,4 @@
+import { temporalReadings } from '../io/index.ts';
 import { Prng } from '../lib/index.ts';
 
 const YEAR_MS = 365 * 86_400_000;
@@ -30,9 +31,13 @@ export class Surroundings {
       return [Number(passed / 1_000_000_000n), Number(passed % 1_000_000_000n)];
     };
     const random = (): number => (this.#isOther ? ~prng.uint32() >>> 0 : prng.uint32()) / 2 ** 32;
-    const date = dateWith(() => read('Date', 40 * YEAR_MS + elapsedMs));
+    const wallMs = 40 * YEAR_MS + elapsedMs;
+    const date = dateWith(() => read('Date', wallMs));
     const undo = [
       replace(globalThis, 'Date', date),
+      ...temporalReadings().map(([name, at]) =>
+        replace(Temporal.Now, name, (zone?: string) => at(read('Temporal.Now', wallMs), zone)),
+      ),
       replace(Math, 'random', () => read('Math.random', random())),
       replace(performance, 'now', () => read('performance.now', elapsedMs)),
       replace(process, 'hrtime', Object.assign(hrtime, { bigint: nanoseconds })),

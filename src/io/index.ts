@@ -39,6 +39,7 @@ export {
 } from './simulator.ts';
 export { systemDisk } from './system-disk.ts';
 export { systemNetwork } from './system-network.ts';
+export { temporalReadings } from './temporal-now.ts';
 export {
   abortable,
   backoffMs,

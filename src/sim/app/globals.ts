@@ -7,6 +7,7 @@ import { ClerkCore } from '../../client/internal.ts';
 import {
   NO_SIMULATOR,
   SIMULATOR,
+  temporalReadings,
   type WatchedQueue,
   type WatchedSchedule,
 } from '../../io/index.ts';
@@ -46,7 +47,6 @@ export async function withVirtualGlobals<T>(what: string, work: () => Promise<T>
   } finally {
     if (--users === 0) {
       timerHook.disable();
-      context.disable();
       restore();
       syncBuiltinESMExports();
     }
@@ -91,6 +91,9 @@ function time(): Restore[] {
     route(RealDate, 'now', (own) => own.readDate()),
     define(globalThis, 'Date', { value, writable: true }),
     define(RealDate.prototype, 'constructor', { value, writable: true }),
+    ...temporalReadings().map(([name, at]) =>
+      route(Temporal.Now, name, (own, [zone]: [string?]) => at(own.readDate(), zone)),
+    ),
     route(performance, 'now', (own) => own.clock.nowMs()),
     route(process, 'uptime', (own) => own.clock.nowMs() / 1_000),
     route(process.hrtime, 'bigint', (own) => BigInt(nanoseconds(own))),
@@ -123,6 +126,8 @@ function randomness(): Restore[] {
     route(Math, 'random', (own) => own.random.between(0, 1)),
     route(nodeCrypto, 'randomUUID', uuidOf),
     route(globalThis.crypto, 'randomUUID', uuidOf),
+    // Node has this function since 26.1.
+    ...('randomUUIDv7' in nodeCrypto ? [route(nodeCrypto, 'randomUUIDv7', timedUuidOf)] : []),
     // The real functions check the arguments. Their forms with a callback are real I/O.
     route(globalThis.crypto, 'getRandomValues', (own, given, real) =>
       fill(own, real(...given) as ArrayBufferView),
@@ -142,6 +147,12 @@ function randomness(): Restore[] {
 function uuidOf(own: Incarnation): string {
   const hex = Buffer.from(own.random.bytes(16)).toString('hex');
   return hex.replace(/^(.{8})(.{4}).(.{3}).(.{3})/, '$1-$2-4$3-8$4-');
+}
+
+/** Version 7 begins with the time (RFC 9562, section 5.7). */
+function timedUuidOf(own: Incarnation): string {
+  const time = own.readDate().toString(16).padStart(12, '0');
+  return `${time.slice(0, 8)}-${time.slice(8)}-7${uuidOf(own).slice(15)}`;
 }
 
 function machine(): Restore[] {

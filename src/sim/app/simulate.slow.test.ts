@@ -1,5 +1,5 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
-import nodeCrypto, { randomBytes, randomInt, randomUUID } from 'node:crypto';
+import nodeCrypto, { randomBytes, randomInt, randomUUID, randomUUIDv7 } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import os from 'node:os';
@@ -81,15 +81,32 @@ describe('a process', () => {
     expect(seen).toEqual(['mine', 20_000, 20_000, 20_000]);
   });
 
+  test('has its own time in Temporal and in a UUID of version 7', async () => {
+    const [seen] = await resultsOf(async () => {
+      await sleep(20_000);
+      const { Now } = Temporal;
+      const times = [
+        Now.instant().epochMilliseconds,
+        Now.zonedDateTimeISO().epochMilliseconds,
+        Date.parse(`${Now.plainDateTimeISO('+09:00')}+09:00`),
+        Date.parse(`${Now.plainDateISO('UTC')}T${Now.plainTimeISO('UTC')}Z`),
+        Number.parseInt(randomUUIDv7().replace('-', '').slice(0, 12), 16),
+      ];
+      return times.map((ms) => ms - Date.now());
+    });
+    expect(seen).toEqual([0, 0, 0, 0, 0]);
+  });
+
   test('draws what its seed decides', async () => {
     const draw = () => [
-      ...[Math.random(), randomInt(1e9), randomUUID(), crypto.randomUUID()],
+      ...[Math.random(), randomInt(1e9), randomUUID(), randomUUIDv7(), crypto.randomUUID()],
       ...[randomBytes(8).toString('hex'), String(crypto.getRandomValues(new Uint32Array(2)))],
     ];
     const [[first = [], again], [other]] = [await resultsOf(draw), await resultsOf(draw, 2)];
     expect(again).toEqual(first);
     expect(first.filter((value) => other?.includes(value))).toEqual([]);
     expect(first[2]).toMatch(/^[\da-f]{8}-[\da-f]{4}-4[\da-f]{3}-8[\da-f]{3}-[\da-f]{12}$/);
+    expect(first[3]).toMatch(/^[\da-f]{8}-[\da-f]{4}-7[\da-f]{3}-8[\da-f]{3}-[\da-f]{12}$/);
   });
 
   test('reaches the virtual cluster through Clerk.connect', async () => {
