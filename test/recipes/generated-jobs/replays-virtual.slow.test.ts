@@ -15,7 +15,7 @@ test.each(seeds)(
     const wrong = jobs.filter(({ flipped, isDone }) => flipped.length > 0 || !isDone);
     expect(wrong.map((job) => JSON.stringify(job))).toEqual([]);
     for (const { error, parts } of jobs.filter((job) => job.error !== null)) {
-      expect(error).toMatch(/another winner.*has not reached "(?!old)/);
+      expect(error).toMatch(/another winner.*has not reached [a-z ]*"(?!old)/);
       const isLong = (part: (typeof parts)[number]): boolean =>
         part.type === 'race' && part.slowMs >= 60_000;
       expect(parts.some(isLong), JSON.stringify(parts)).toBe(true);
