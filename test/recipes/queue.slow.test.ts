@@ -186,8 +186,8 @@ test('this build writes format 1', async () => {
     .replace(/taken\/[0-9a-f]{15}(?=\/)/, 'taken/fedcba987654321')
     // These optional fields are younger than the fixture. format-1-replay.json has them.
     .replace(/,\s+"seenPosition": \d+,\s+"isObserved": true/g, '')
-    // The time of an error and the given options are younger than all fixtures.
-    .replace(/,\s+("errorMs": \d+|"given": \[\s+"id"\s+\])/g, '')
+    // The time of an error, the clean-up and the given options are younger than all fixtures.
+    .replace(/,\s+("errorMs": \d+|"cleanUp": null|"given": \[\s+"id"\s+\])/g, '')
     .replace(/\d{13}(?=[,/\n])(?<=[ /]0{0,2}\d{13})/g, '1700000000000');
   // Only nested steps get this field, but readers still find it in others.
   const fixture = readFileSync(new URL(WITH_STEPS, import.meta.url), 'utf8');

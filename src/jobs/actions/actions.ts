@@ -330,7 +330,7 @@ async function commitRetry(
     if (!('move' in plan)) return plan;
     if (await queue.commit(plan.move)) return true;
     const { id, cleanUp, failedMs } = plan.failure;
-    if (cleanUp === undefined) break;
+    if (!cleanUp) break;
     if (retries === RETRIES_MAX) {
       const said = 'its failureQueue keeps changing: try again';
       throw new KvError('CONFLICT', `${queue.keys.whatJob(id)}: ${said}`);
@@ -387,8 +387,16 @@ export async function refusalByOthers(
     return { reason: 'outdated', said: `${said}: discard it, or retry it with force` };
   }
   const { cleanUp } = failure;
+  // Releases up to 0.9.0 have not stored which job they added there.
+  const { failureQueue } = cleanUp === undefined ? await readSettings(queue) : {};
+  if (failureQueue !== undefined) {
+    const target = `the failureQueue ${JSON.stringify(failureQueue)}`;
+    const said = `has failed under an older release, so a job in ${target} may undo its work`;
+    const advice = 'cancel that job or check what it has done, then retry with force';
+    return { reason: 'cleanUp', said: `${said}: ${advice}` };
+  }
   // A job that is gone may have been done, because its status expires.
-  if (cleanUp !== undefined && (await findCleanUp(queue, failure))?.hasBegun !== false) {
+  if (cleanUp && (await findCleanUp(queue, failure))?.hasBegun !== false) {
     const job = queue.keys.sibling(cleanUp.queue).whatJob(cleanUp.id);
     const said = `may have been undone by its failureQueue (${job})`;
     const advice = 'check what that job does, then retry with force, or discard the failed job';
@@ -411,7 +419,7 @@ export async function refusalByOthers(
 
 /** The job that a failure has added to a `failureQueue`. Null if it is done or gone. */
 async function findCleanUp(failed: Access, { cleanUp }: StoredFailure) {
-  if (cleanUp === undefined) return null;
+  if (!cleanUp) return null;
   const queue = failed.sibling(cleanUp.queue);
   const place = (await findJob(queue, cleanUp.id))?.place;
   if (!place) return null;

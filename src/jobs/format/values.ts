@@ -198,8 +198,8 @@ export interface StoredFailure extends StoredJob {
   /** A retry gives the job its old place. */
   readonly order: string;
   readonly failedMs: number;
-  /** The job that this failure has added to a `failureQueue`. */
-  readonly cleanUp?: JobAddress | undefined;
+  /** The job that this failure has added to a `failureQueue`, or null. Unknown up to 0.9.0. */
+  readonly cleanUp?: JobAddress | null | undefined;
   /** The steps whose errors the handler let through. */
   readonly failedSteps?: readonly string[] | undefined;
   readonly error: string;

@@ -218,7 +218,7 @@ export async function recordError(
       return write(context, along(move, more));
     }
     const last = { ...changes, failedSteps };
-    const moveFor = (cleanUp: JobAddress | undefined): Move =>
+    const moveFor = (cleanUp: JobAddress | null): Move =>
       along(fail(keys, taken, { ...last, cleanUp }, Date.now()), more);
     return writeFailure(context, moveFor, taken, last);
   };

@@ -283,6 +283,34 @@ test('discard leaves that job alone, and retry needs force also after its status
     expect([await jobs.retry('a', { force: true }), await end()]).toEqual([true, 'published']);
   }));
 
+/** Leaves the failure of the job `a` as release 0.9.0 stores it. */
+async function forgetCleanUp(clerk: Clerk): Promise<void> {
+  const failure = JSON.parse((await clerk.get(`${KEYS.failed}a`)) ?? '');
+  await clerk.put(`${KEYS.failed}a`, JSON.stringify({ ...failure, cleanUp: undefined }));
+}
+
+test('a failure of 0.9.0 needs force if its queue has a failureQueue', () =>
+  withFailure(async ({ clerk, jobs, end }) => {
+    await forgetCleanUp(clerk);
+    await expect(jobs.retry('a')).rejects.toThrow(/failureQueue "failures" may undo.*force/);
+    expect(await jobs.retryAll()).toBe(0);
+    const forecast = await forecastRetry(clerk, KEYS, { limit: 9, filter: null });
+    expect(forecast).toMatchObject({ jobs: 1, cleanUp: 1 });
+    expect([await jobs.retry('a', { force: true }), await end()]).toEqual([true, 'published']);
+  }));
+
+test.each(['of 0.9.0 without a failureQueue', 'from before the failureQueue'])(
+  'a failure %s needs no force',
+  (kind) =>
+    withJob(async ({ clerk, jobs, work, end }) => {
+      const handler: JobHandler = ({ run }) => (run === 1 ? down() : 'published');
+      work(handler, { attempts: 1, onError() {} });
+      await end();
+      await (kind.includes('0.9.0') ? forgetCleanUp(clerk) : sleep(100, work(handler, OPTIONS)));
+      expect([await jobs.retry('a'), await end()]).toEqual([true, 'published']);
+    }),
+);
+
 test('retry is refused if that job begins just before its commit', () =>
   withFailure(async ({ clerk, jobs }) => {
     const own = KEYS.sibling('failures');

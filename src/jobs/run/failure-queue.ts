@@ -32,7 +32,7 @@ type LastError = Pick<StoredFailure, 'error' | 'errorFields' | 'failedSteps'>;
  */
 export async function writeFailure(
   context: WorkerContext,
-  moveFor: (cleanUp: JobAddress | undefined) => Move,
+  moveFor: (cleanUp: JobAddress | null) => Move,
   taken: Located,
   last: LastError,
 ): Promise<TxnOutcome> {
@@ -41,7 +41,7 @@ export async function writeFailure(
     const { unchanged } = settings;
     const target = targetOf(context, taken.job);
     const added = target && cleanUpFor(target, taken, failureOf(keys, taken.job, last));
-    const move = along(moveFor(added?.address), added?.steps ?? [], [unchanged]);
+    const move = along(moveFor(added?.address ?? null), added?.steps ?? [], [unchanged]);
     const outcome = await (target === null
       ? write(context, move)
       : writeWithJob(context, move, target, taken.job));

@@ -66,7 +66,7 @@ async function producer({ clerk, signal, state, seed }: ProcessContext<State>): 
     if (!id.startsWith('retried')) return;
     // An earlier retry would remove the job that counts the failure.
     const { cleanUp } = JSON.parse((await clerk.get(KEYS.failed + id)) ?? '{}');
-    if (cleanUp === undefined) return;
+    if (!cleanUp) return;
     await queue(clerk, 'failures').result(cleanUp.id, { signal });
     await jobs.retry(id, { force: true });
   };
