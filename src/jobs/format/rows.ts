@@ -123,6 +123,8 @@ export interface StoredDecision {
   readonly isEarly?: true | undefined;
   /** The branches that were the very promise of a call. Absent if there were none, or many. */
   readonly calls?: readonly string[] | undefined;
+  /** The last calls before the race began, with no `await` between. They tell races apart. */
+  readonly openers?: readonly string[] | undefined;
 }
 
 /** An event, the end of a child, or the timeout that came first. */

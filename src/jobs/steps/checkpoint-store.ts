@@ -28,6 +28,7 @@ import type { StallMonitor } from '../run/stall-monitor.ts';
 import { CallHistory } from './call-history.ts';
 import type { DeadlockSearches } from './deadlock-search.ts';
 import { Decisions } from './decisions.ts';
+import { MissedFailures } from './missed-failures.ts';
 import { OutcomeOrder } from './outcome-order.ts';
 import type { RaceObservation } from './promise-wrapper.ts';
 import { RaceBranches } from './race-branches.ts';
@@ -63,6 +64,7 @@ export class CheckpointStore {
   isLoaded = false;
   readonly order: OutcomeOrder;
   readonly gaps: SkippedCalls;
+  readonly missed: MissedFailures;
   readonly decisions = new Decisions(this);
   readonly history = new CallHistory(this);
   readonly replay = new ReplayPosition(this);
@@ -88,6 +90,7 @@ export class CheckpointStore {
     const { context, taken } = call;
     this.#stem = context.keys.checkpointsOf(taken.job.id, null) + orderOf(taken.entry.key);
     this.gaps = new SkippedCalls(call, this);
+    this.missed = new MissedFailures(call, this);
     this.order = new OutcomeOrder(call.scheduler, this);
     this.loaded = this.#load();
   }
@@ -132,6 +135,7 @@ export class CheckpointStore {
     this.replay.noteCall(keys);
     this.gaps.noteCall(keys[0]);
     this.decisions.noteCall(keys[0]);
+    this.missed.noteCall(keys[0]);
   }
 
   /** The stored row of the call with this name. */
@@ -239,6 +243,7 @@ export class CheckpointStore {
       this.reserve(key, value);
       this.rows.set(key, value);
       this.history.noteRow(key, stored);
+      this.missed.noteRow(key, stored);
       const hasEnded = stored.dueMs === undefined || ('isOver' in stored && stored.isOver);
       const isOutcome = hasEnded === true && !key.startsWith(retries);
       this.replay.noteRow(key, stored, isOutcome);
@@ -246,5 +251,6 @@ export class CheckpointStore {
     }
     this.order.load(outcomes);
     this.decisions.load();
+    this.missed.load();
   }
 }

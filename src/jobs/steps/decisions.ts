@@ -20,6 +20,8 @@ export interface OpenRace {
   readonly startedMs: number;
   /** The keys of the branches that are the very promise of a call. */
   readonly calls: string[];
+  /** The keys of the calls that the handler has made just before it, with no `await` between. */
+  readonly openers: readonly string[];
 }
 
 /** The end of a branch, which would decide its race. */
@@ -50,7 +52,8 @@ export class Decisions {
   #open: StoredDecision[] = [];
   /**
    * Those from between a step's failure and its `retry`. Such a race may have been in a `catch`, so
-   * it counts only once the handler repeats a call that was open at its end.
+   * it counts only once the handler repeats a call that was open at its end. Until then, it only
+   * keeps another branch from winning a race that may be the same.
    */
   readonly #dormant = new Set<StoredDecision>();
   #lastNumber = 0;
@@ -96,7 +99,9 @@ export class Decisions {
   load(): void {
     const rows = this.#rows.splice(0).sort(([a], [b]) => a - b);
     this.#lastNumber = Math.max(rows.at(-1)?.[0] ?? 0, this.#waived ?? 0);
-    // A `retry` may have given new attempts to the step whose failure has won.
+    // A `retry` may have given new attempts to the step whose failure has won. Its next outcome
+    // must not get the same position.
+    for (const [, row] of rows) this.#store.order.usePosition(row.afterPosition);
     const stands = ({ isDirect, after = '', afterPosition }: StoredDecision): boolean => {
       const outcome = isDirect && this.#store.get(this.#store.keyAt(after));
       return !isDirect || (Boolean(outcome) && (Object(outcome).position ?? 0) === afterPosition);
@@ -121,7 +126,8 @@ export class Decisions {
     for (const decision of this.#dormant) {
       const { atMs, afterPosition, isEarly } = decision;
       const wasOpen = isEarly ? position > afterPosition : position >= afterPosition;
-      if (wasOpen && startOf(row) < atMs) this.#dormant.delete(decision);
+      const isWinner = !isEarly && position === afterPosition;
+      if (isWinner || (wasOpen && startOf(row) < atMs)) this.#dormant.delete(decision);
     }
   }
 
@@ -135,6 +141,8 @@ export class Decisions {
       this.#open.splice(at, 1);
       return 'repeats';
     }
+    for (const decision of this.#dormant)
+      if (this.#mayOverturn(end, decision)) return this.#lackOf(decision);
     const missing = this.#unobservedBefore(end.isDirect ? end.position : Infinity);
     return missing === null ? 'decides' : { what: JSON.stringify(missing) };
   }
@@ -154,6 +162,7 @@ export class Decisions {
     if (this.isFull) return null;
     const { race, index, after, position, isDirect, isEarly } = end;
     const calls = race.calls.slice(0, DECISION_CALLS_MAX).map((key) => this.#store.placeOf(key));
+    const openers = race.openers.map((key) => this.#store.placeOf(key));
     const row: StoredDecision = {
       atMs: Date.now(),
       winner: index,
@@ -165,6 +174,7 @@ export class Decisions {
       isDirect: isDirect || undefined,
       isEarly: isEarly || undefined,
       calls: calls.length > 0 && race.calls.length === calls.length ? calls : undefined,
+      openers: openers.length > 0 ? openers : undefined,
     };
     return [this.#store.guardKeyOf('decision', String(++this.#lastNumber)), row];
   }
@@ -194,6 +204,16 @@ export class Decisions {
     if (isSameWinner)
       return isPast && (end.isDirect || !decision.isEarly) ? 'unrelated' : 'repeats';
     return isPast || decision.depth > race.depth ? 'unrelated' : 'contradicts';
+  }
+
+  /** Other openers show another race. One alone does not, because a cache can save an `await`. */
+  #mayOverturn(end: BranchEnd, decision: StoredDecision): boolean {
+    const { race, index } = end;
+    const { branches, winner, openers = [] } = decision;
+    if (branches !== race.branches || winner === index) return false;
+    const isShared = openers.some((call) => race.openers.includes(this.#store.keyAt(call)));
+    const mayBeSame = isShared || openers.length + race.openers.length < 2;
+    return mayBeSame && this.#compare(end, decision) === 'contradicts';
   }
 
   #lackOf({ after, tookMs }: StoredDecision): Lack {

@@ -77,8 +77,13 @@ export class OutcomeOrder {
     for (const { key, stored } of rows.sort((a, b) => rank(a) - rank(b))) {
       const { position = 0 } = stored;
       this.#undelivered.set(key, { stored, position, asked: null });
-      this.#position = Math.max(this.#position, Math.ceil(position));
+      this.usePosition(position);
     }
+  }
+
+  /** New outcomes get higher positions than this one. */
+  usePosition(position: number): void {
+    this.#position = Math.max(this.#position, Math.ceil(position));
   }
 
   /** The result tells the end of the first stored outcome that the handler gets from now on. */

@@ -352,3 +352,53 @@ test('races that do not come again delay a replay by only a few seconds', () =>
     expect(await end()).toBeUndefined();
     expect(Date.now() - startMs).toBeLessThan(16_000);
   }));
+
+test.each<[string, Choice]>([
+  [
+    'is first called after the decision',
+    (run, slow) => Promise.race([slow().then(() => ship(run)), wait(50).then(() => late(run))]),
+  ],
+  [
+    'is between two calls',
+    (run, slow) =>
+      Promise.race([
+        ship(run, 'label').then(() => slow().then(() => ship(run))),
+        ship(run, 'note').then(() => wait(50).then(() => late(run))),
+      ]),
+  ],
+  [
+    'was never called',
+    (run, slow) => Promise.race([slow().then(() => ship(run)), wait(2_000).then(() => late(run))]),
+  ],
+])('a retry from an earlier step keeps a winner whose rival %s', (_, choose) =>
+  withJob(async ({ jobs, work, end }) => {
+    const acted: unknown[] = [];
+    work(async (_, run) => {
+      const isDown = acted.length === 0;
+      await run.step('pack', () => isDown && down()).catch(String);
+      const winner = await choose(run, () => wait(isDown ? 10 : 5_000));
+      await run.step(`act-${winner}`, () => wait(100, acted.push(winner)));
+      return isDown ? down() : winner;
+    }, QUIET);
+    expect(await end()).toContain('503');
+    await jobs.retry('a', { from: 'pack' });
+    expect([await end(), acted]).toEqual(['ship', ['ship']]);
+  }),
+);
+
+test('the failure that has won a race decides nothing after its retry', () =>
+  withJob(async ({ jobs, work, end }) => {
+    const acted: unknown[] = [];
+    let attempts = 0;
+    const choose: Choice = (run) => {
+      const packed = run.step('pack', () => ++attempts === 1 && down());
+      return Promise.race([
+        packed.then(() => run.step('ship', () => wait(900, 'ship'))),
+        late(run),
+      ]);
+    };
+    work(acting(choose, acted), QUIET);
+    expect(await end()).toContain('503');
+    await jobs.retry('a');
+    expect([await end(), acted]).toEqual(['refund', ['refund']]);
+  }));

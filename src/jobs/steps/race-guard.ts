@@ -32,6 +32,8 @@ const INDIRECT_HOLD_MS = 1_000;
 const PAUSE_MS_MAX = 10_000;
 /** A library's race may not come again, so a run stops waiting after so many pauses in vain. */
 const VAIN_PAUSES_MAX = 3;
+/** A race remembers so many of the calls just before it. */
+const OPENERS_MAX = 4;
 
 interface Race extends OpenRace {
   isOver: boolean;
@@ -75,6 +77,8 @@ export class RaceGuard {
   readonly #overdue = new Set<StoredDecision>();
   /** The number of outcomes at the handler's last call; null if a race has begun since. */
   #callAt: number | null = null;
+  /** The keys of the calls since the handler's last `await`. */
+  #openers: string[] = [];
   /** The decisions that errors outside steps have won, by key. */
   readonly #errors = new Map<string, unknown>();
   #held: Held[] = [];
@@ -101,7 +105,8 @@ export class RaceGuard {
     const followsCall = this.#callAt === deliveries;
     this.#callAt = null;
     const place = { depth: this.#openRaces.size, deliveries, followsCall };
-    const start = { ...place, startedMs: Date.now(), branches: 0, calls: [] };
+    const openers = this.#openers.slice(-OPENERS_MAX);
+    const start = { ...place, startedMs: Date.now(), branches: 0, calls: [], openers };
     const race: Race = { ...start, isOver: false, isNew: true, isNamed };
     void afterPromises().then(() => (race.isNew = false));
     let failures = 0;
@@ -130,7 +135,8 @@ export class RaceGuard {
     return new Promise((resolve) => this.#onCertain.push(resolve));
   }
 
-  noteCall(deliveries: number): void {
+  noteCall(key: string, deliveries: number): void {
+    if (this.#openers.push(key) === 1) void Promise.resolve().then(() => (this.#openers = []));
     this.#callAt = deliveries;
     this.lookSoon();
   }

@@ -147,6 +147,7 @@ export class StepRunner {
     this.#parts?.waits.close();
     this.#parts?.store.order.close();
     this.#parts?.store.branches.close();
+    this.#parts?.store.missed.close();
     return this.#parts?.store ?? null;
   }
 
@@ -353,8 +354,8 @@ export class StepRunner {
     const parts = this.#madeParts();
     const { store, admission } = parts;
     if (parts.used.size === 0) this.#call.observation.noteSteps(this.#call.taken.job);
-    parts.guard.noteCall(store.order.deliveries);
     const key = store.keyOf(section, name);
+    parts.guard.noteCall(key, store.order.deliveries);
     const outer = around.scopes.findLast((scope) => scope instanceof StepScope) ?? null;
     claimName(this.#keys, parts, { kind, name, what, key, outer });
     if (kind === 'child' || kind === 'fanOut') admission.idle.noteCall(key);
@@ -484,6 +485,8 @@ export class StepRunner {
     const { store, admission, failures, guard, key } = request;
     const doubt = guard.untilCertain();
     if (doubt !== null) await doubt;
+    const search = request.isNested ? null : store.missed.untilFound(request);
+    if (search !== null) await admission.untimed(search);
     await this.#goOn(request, next);
     const isDropped = admission.mustDrop(request, isFirst);
     // A running step may be waiting for a lock around this call.

@@ -1,0 +1,136 @@
+import { setTimeout as wait } from 'node:timers/promises';
+import { expect, test } from 'vitest';
+import type { JobRun } from '../../recipes/index.ts';
+import { down, HOUR_MS, withJob } from '../testing/job-scene.ts';
+
+const QUIET = { leaseTtlMs: HOUR_MS, attempts: 2, backoffMs: 10, onError() {} };
+const REFUSAL = /step "send" is new, .* step "ship".* old name.* retry job "a" with force/;
+
+/** Its steps record their names. `ship` and `alert` fail. */
+type Step = (name: string) => Promise<unknown>;
+type Release = (step: Step, run: JobRun) => Promise<unknown>;
+
+function stepOf(run: JobRun, effects: string[]): Step {
+  return (name) =>
+    run.step(
+      name,
+      async () => (['ship', 'alert'].includes(name) ? down() : await wait(20, effects.push(name))),
+      { attempts: 1 },
+    );
+}
+
+/** `old` runs until the night, and `next` after it. Gives the effects and the end of the job. */
+function deploy(
+  [old, next]: [Release, Release],
+  check: (scene: {
+    effects: string[];
+    end: () => Promise<unknown>;
+    retry: (force: boolean, release?: Release) => Promise<unknown>;
+  }) => Promise<void>,
+): Promise<void> {
+  return withJob(async ({ jobs, work }) => {
+    const effects: string[] = [];
+    work(async ({ run: count }, run) => {
+      const step = stepOf(run, effects);
+      await (count === 1 ? old : next)(step, run);
+      await run.sleep('night', 1_000).then(() => step('survey'));
+      return await run.sleep('week', 1_000).then(() => step('archive').then(() => 'done'));
+    }, QUIET);
+    const end = () => jobs.result('a').catch(String);
+    const retry = (force: boolean, release = next) => {
+      next = release;
+      return jobs.retry('a', { force }).then(end);
+    };
+    await check({ effects, end, retry });
+  });
+}
+
+const order = (step: Step, name = 'ship') => step(name).catch(() => step('refund'));
+const mails = (step: Step) => step('m1').then(() => step('m2').then(() => step('m3')));
+
+const SHAPES = Object.entries<(name: string) => Release>({
+  alone: (name) => (step) => order(step, name),
+  'after another step': (name) => (step) => step('charge').then(() => order(step, name)),
+  'after a slow read, beside other steps': (name) => (step) =>
+    Promise.all([wait(name === 'ship' ? 0 : 3_000).then(() => order(step, name)), mails(step)]),
+  'with a read in its catch, beside other steps': (name) => (step) =>
+    Promise.all([step(name).catch(() => wait(100).then(() => step('refund'))), mails(step)]),
+});
+
+test.each(SHAPES)('a renamed step does not ship a refunded order: %s', (_, release) =>
+  deploy([release('ship'), release('send')], async ({ effects, end, retry }) => {
+    expect(await end()).toMatch(REFUSAL);
+    expect(await retry(false)).toMatch(REFUSAL);
+    expect(await retry(false, release('ship'))).toBe('done');
+    expect(effects.filter((name) => ['send', 'refund'].includes(name))).toEqual(['refund']);
+  }),
+);
+
+test('force runs a step that was added directly before the failed one, and keeps the failure', () =>
+  deploy(
+    [(step) => order(step), (step) => step('send').then(() => order(step))],
+    async ({ effects, end, retry }) => {
+      expect(await end()).toMatch(REFUSAL);
+      expect(await retry(true)).toBe('done');
+      expect(effects).toEqual(['refund', 'send', 'survey', 'archive']);
+    },
+  ));
+
+test('force runs the renamed step, and later runs go on too', () =>
+  deploy(
+    [(step) => order(step), (step) => order(step, 'send')],
+    async ({ effects, end, retry }) => {
+      await end();
+      expect([await retry(true), effects]).toEqual([
+        'done',
+        ['refund', 'send', 'survey', 'archive'],
+      ]);
+    },
+  ));
+
+const swallowed = (step: Step) => step('alert').catch(() => {});
+const charged = (step: Step) => step('charge').then(() => order(step));
+
+test.each<[string, Release, Release]>([
+  ['a swallowed failure is removed', (step) => swallowed(step).then(() => mails(step)), mails],
+  ['a swallowed failure before a sleep is removed', swallowed, async () => {}],
+  [
+    'a swallowed failure is removed, and a later step is added',
+    (step) => swallowed(step).then(() => mails(step)),
+    async (step) => {
+      for (const name of ['m1', 'new', 'm2', 'm3']) await step(name);
+    },
+  ],
+  ['steps are added earlier', charged, (step) => mails(step).then(() => charged(step))],
+  ['steps are added later', charged, (step) => charged(step).then(() => mails(step))],
+  [
+    'steps are added beside a slow read',
+    (step) => order(step),
+    (step) => Promise.all([mails(step), wait(30_000).then(() => order(step))]),
+  ],
+  [
+    'the failure was in the catch of a passing error',
+    (step) => swallowed(step).then(() => step('release').then(down)),
+    mails,
+  ],
+])('a job goes on if %s', (_, old, next) =>
+  deploy([old, next], async ({ effects, end }) => {
+    expect([await end(), effects]).toEqual(['done', [...new Set(effects)]]);
+  }),
+);
+
+test('a failure in a catch holds up nothing after the retry of the step before it', () =>
+  withJob(async ({ jobs, work, end }) => {
+    work(async ({ run: count }, run) => {
+      const step = stepOf(run, []);
+      await run
+        .step('pack', () => count === 1 && down(), { attempts: 1 })
+        .catch((error) =>
+          swallowed(step).then(() => step('refund').then(() => Promise.reject(error))),
+        );
+      return await step('send').then(() => 'done');
+    }, QUIET);
+    expect(await end()).toContain('503');
+    await jobs.retry('a', { from: 'pack' });
+    expect(await end()).toBe('done');
+  }));
