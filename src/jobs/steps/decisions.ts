@@ -157,6 +157,14 @@ export class Decisions {
     if (at >= 0) this.#open.splice(at, 1);
   }
 
+  /** Judges such an end later. A timer may have beaten the `await` before the old winner's step. */
+  judgeForeign(end: BranchEnd): Lack | null {
+    const decision = this.#open.find(
+      (it) => !it.isEarly && it.openers === undefined && this.#mayOverturn(end, it),
+    );
+    return decision === undefined ? null : this.#lackOf(decision);
+  }
+
   /** The key and the row of a new decision; null if the job has too many. */
   rowFor(end: BranchEnd): [key: string, row: StoredDecision] | null {
     if (this.isFull) return null;

@@ -402,3 +402,32 @@ test('the failure that has won a race decides nothing after its retry', () =>
     await jobs.retry('a');
     expect([await end(), acted]).toEqual(['refund', ['refund']]);
   }));
+
+test.each([false, true])('a timer that beats a slow read gets no step (after a step: %s)', (has) =>
+  withJob(async ({ jobs, work }) => {
+    const acted: unknown[] = [];
+    let isSlow = true;
+    const choose: Choice = async (run, slow) => {
+      if (has) await ship(run, 'charge');
+      const read = isSlow ? slow() : wait(10);
+      return await Promise.race([read.then(() => ship(run)), wait(500, 'refund')]);
+    };
+    work(acting(choose, acted), QUIET);
+    await expect(jobs.result('a')).rejects.toThrow(/another winner.*"ship"/);
+    isSlow = false;
+    await jobs.retry('a');
+    expect([await jobs.result('a'), acted]).toEqual(['ship', ['ship']]);
+  }),
+);
+
+test("a library's race delays a parallel step only until a like race has got its old winner", () =>
+  withJob(async ({ work, end }) => {
+    work(async ({ run: count }, run) => {
+      await query(5);
+      const quote = (name: string, ms: number) => wait(ms).then(() => run.step(name, () => name));
+      const choosing = Promise.race([quote('rail', 200), quote('road', 100)]);
+      const [winner] = await Promise.all([choosing, count > 1 && ship(run, 'added')]);
+      return await run.sleep('night', 1_000).then(() => winner);
+    }, QUIET);
+    expect(await end()).toBe('road');
+  }));

@@ -22,7 +22,8 @@ import type { Parts } from './runner-parts.ts';
  *    until the handler has made all such calls that came before the branch's outcome.
  * 4. A branch that no outcome has ended may belong to a library, such as the timeout of a query.
  *    It is held for only a second. The run is then *in doubt*: it replays, but begins nothing new
- *    and cannot complete its job, until the contradiction is gone.
+ *    and cannot complete its job, until the contradiction is gone. A race that ends before it has
+ *    any call is not held at all, but leaves the same doubt.
  * 5. After a minute of a hold or a doubt, the attempt fails.
  */
 
@@ -51,6 +52,8 @@ interface Held {
   pass: (() => void) | null;
   /** Set for an error that is no step's. */
   readonly failure: Failure | null;
+  /** Its race has ended without any call, so it decides nothing. */
+  readonly isForeign?: true;
   /** Null before the first look. */
   lack: Lack | null;
   timer: Timer | null;
@@ -81,6 +84,8 @@ export class RaceGuard {
   #openers: string[] = [];
   /** The decisions that errors outside steps have won, by key. */
   readonly #errors = new Map<string, unknown>();
+  /** The first end of each size and winner among the races without calls, until it is judged. */
+  readonly #foreign = new Map<string, Held['end']>();
   #held: Held[] = [];
   #onCertain: (() => void)[] = [];
   #isClosed = false;
@@ -131,6 +136,7 @@ export class RaceGuard {
 
   /** Await it before new work, and before the job's completion. Null if that may begin now. */
   untilCertain(): Promise<void> | null {
+    this.#doubtForeign();
     if (!this.#isInDoubt) return null;
     return new Promise((resolve) => this.#onCertain.push(resolve));
   }
@@ -198,6 +204,20 @@ export class RaceGuard {
     return this.#held.some(({ pass }) => pass === null);
   }
 
+  #doubtForeign(): void {
+    const store = this.#owner.parts()?.store;
+    if (!store?.isLoaded || this.#isClosed) return;
+    for (const end of this.#foreign.values()) {
+      const lack = store.decisions.judgeForeign(end);
+      if (lack === null) continue;
+      const doubt = { end, pass: null, failure: null, lack, timer: null, endTask() {} };
+      const held: Held = { ...doubt, isForeign: true };
+      this.#held = [...this.#held, held];
+      this.#hold(held);
+    }
+    this.#foreign.clear();
+  }
+
   #noteEnd(race: Race, index: number, failure: Failure | null, pass: () => void): void {
     const parts = this.#owner.parts();
     if (race.isOver || this.#isClosed) return pass();
@@ -208,6 +228,8 @@ export class RaceGuard {
     const end = { race, index, ...outcome, ...how };
     if (parts === null || this.#call.stop.signal.aborted || !this.#mayHaveSteps(end, parts)) {
       parts?.store.decisions.noteForeign(end);
+      const form = `${index} of ${race.branches}`;
+      if (!this.#foreign.has(form)) this.#foreign.set(form, end);
       this.#close(race);
       return pass();
     }
@@ -238,6 +260,10 @@ export class RaceGuard {
     for (const held of this.#held) {
       const { race } = held.end;
       if (!this.#held.includes(held)) continue;
+      if (held.isForeign) {
+        if (decisions.judgeForeign(held.end) === null) this.#drop(held);
+        continue;
+      }
       const verdict = decisions.judge(held.end);
       if (typeof verdict === 'object') held.lack = verdict;
       // An earlier outcome of the replay may still end another branch.
@@ -270,7 +296,7 @@ export class RaceGuard {
     const awaitEnd = (): void => {
       held.timer = clock.setTimer(PATIENCE_MS + (held.lack?.tookMs ?? 0), () => this.#giveUp(held));
     };
-    if (held.end.isDirect) return awaitEnd();
+    if (held.end.isDirect || held.isForeign) return awaitEnd();
     held.timer = clock.setTimer(INDIRECT_HOLD_MS, () => {
       const { pass } = held;
       held.pass = null;
