@@ -61,6 +61,7 @@ import {
   suspend,
 } from '../transitions/moves.ts';
 import { waitReasonOf } from '../transitions/wait-reason.ts';
+import { findCleanUp, riskOfCleanUp } from './clean-up.ts';
 import { readIdleMark } from './idle-jobs.ts';
 import { changePages, countChanges } from './pages.ts';
 import { type LeftJobs, noLeftJobs, type RetryChoice, RetryPlan } from './retry-plan.ts';
@@ -386,22 +387,8 @@ export async function refusalByOthers(
     const said = `was followed by a newer job for ${JSON.stringify(failure.deduplication)}`;
     return { reason: 'outdated', said: `${said}: discard it, or retry it with force` };
   }
-  const { cleanUp } = failure;
-  // Releases up to 0.9.0 have not stored which job they added there.
-  const { failureQueue } = cleanUp === undefined ? await readSettings(queue) : {};
-  if (failureQueue !== undefined) {
-    const target = `the failureQueue ${JSON.stringify(failureQueue)}`;
-    const said = `has failed under an older release, so a job in ${target} may undo its work`;
-    const advice = 'cancel that job or check what it has done, then retry with force';
-    return { reason: 'cleanUp', said: `${said}: ${advice}` };
-  }
-  // A job that is gone may have been done, because its status expires.
-  if (cleanUp && (await findCleanUp(queue, failure))?.hasBegun !== false) {
-    const job = queue.keys.sibling(cleanUp.queue).whatJob(cleanUp.id);
-    const said = `may have been undone by its failureQueue (${job})`;
-    const advice = 'check what that job does, then retry with force, or discard the failed job';
-    return { reason: 'cleanUp', said: `${said}: ${advice}` };
-  }
+  const risk = await riskOfCleanUp(queue, failure);
+  if (risk !== null) return { reason: 'cleanUp', said: risk };
   if (failure.parent === undefined) return null;
   const parent = callOf(failure.parent);
   const own = queue.sibling(parent.queue);
@@ -417,17 +404,7 @@ export async function refusalByOthers(
   return { reason: 'parent', said: `${said}: ${advice}` };
 }
 
-/** The job that a failure has added to a `failureQueue`. Null if it is done or gone. */
-async function findCleanUp(failed: Access, { cleanUp }: StoredFailure) {
-  if (!cleanUp) return null;
-  const queue = failed.sibling(cleanUp.queue);
-  const place = (await findJob(queue, cleanUp.id))?.place;
-  if (!place) return null;
-  const state = stateOf(queue.keys, place.entry.key);
-  return { queue, place, state, hasBegun: state === 'running' || runsOf(place.job) > 0 };
-}
-
-/** That job would otherwise clean up after a success. */
+/** The job in the `failureQueue` would otherwise clean up after a success. */
 async function removeCleanUp(failed: Access, failure: StoredFailure): Promise<Move> {
   const found = await findCleanUp(failed, failure);
   if (found === null) return { compares: [], success: [] };

@@ -1,0 +1,34 @@
+import { runsOf, type StoredFailure } from '../format/index.ts';
+import { type Access, findJob, stateOf } from '../records/lookup.ts';
+import { readSettings } from '../records/settings.ts';
+
+/* The job in a `failureQueue` may undo the work of a failed job, so `retry` looks at it first. */
+
+/** The job that a failure has added to a `failureQueue`. Null if it is done or gone. */
+export async function findCleanUp(failed: Access, { cleanUp }: StoredFailure) {
+  if (!cleanUp) return null;
+  const queue = failed.sibling(cleanUp.queue);
+  const place = (await findJob(queue, cleanUp.id))?.place;
+  if (!place) return null;
+  const state = stateOf(queue.keys, place.entry.key);
+  return { queue, place, state, hasBegun: state === 'running' || runsOf(place.job) > 0 };
+}
+
+/** The rest of a sentence about the failed job. Null if its `retry` needs no `force` for that. */
+export async function riskOfCleanUp(queue: Access, failure: StoredFailure): Promise<string | null> {
+  const { cleanUp } = failure;
+  if (cleanUp === null) return null;
+  // Releases up to 0.9.0 have not stored which job they added there.
+  if (cleanUp === undefined) {
+    const { failureQueue } = await readSettings(queue);
+    if (failureQueue === undefined) return null;
+    const target = `the failureQueue ${JSON.stringify(failureQueue)}`;
+    const said = `has failed under an older release, so a job in ${target} may undo its work`;
+    return `${said}: cancel that job or check what it has done, then retry with force`;
+  }
+  // A job that is gone may have been done, because its status expires.
+  if ((await findCleanUp(queue, failure))?.hasBegun === false) return null;
+  const job = queue.keys.sibling(cleanUp.queue).whatJob(cleanUp.id);
+  const said = `may have been undone by its failureQueue (${job})`;
+  return `${said}: check what that job does, then retry with force, or discard the failed job`;
+}
