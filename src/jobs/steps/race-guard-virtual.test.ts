@@ -176,7 +176,7 @@ test.each([false, true])(
     }),
 );
 
-slow('a race in a catch blocks no later one after a retry', () =>
+test('a race in a catch blocks no later one after a retry', () =>
   withJob(async ({ jobs, work, end }) => {
     let isDown = true;
     work(async (_, run) => {
@@ -192,8 +192,7 @@ slow('a race in a catch blocks no later one after a retry', () =>
     isDown = false;
     await jobs.retry('a', { from: 'pack' });
     expect(await end()).toBe('refund');
-  }),
-);
+  }));
 
 test.each([300, 3_000])('a retry keeps a race against %i ms, but not the one in a catch', (ms) =>
   withJob(async ({ jobs, work, end }) => {
@@ -385,6 +384,34 @@ test.each<[string, Choice]>([
     expect([await end(), acted]).toEqual(['ship', ['ship']]);
   }),
 );
+
+test('after a retry, a repeated race leaves the next one free to get another winner', () =>
+  withJob(async ({ jobs, work, end }) => {
+    work(async ({ run: count }, run) => {
+      const quote = (name: string, ms: number) => wait(ms).then(() => run.step(name, () => name));
+      await run.step('pack', () => count === 1 && down()).catch(String);
+      await Promise.race([quote('rail', 10), wait(HOUR_MS)]);
+      return count === 1 ? down() : await Promise.race([wait(HOUR_MS), quote('road', 10)]);
+    }, QUIET);
+    expect(await end()).toContain('503');
+    await jobs.retry('a', { from: 'pack' });
+    expect(await end()).toBe('road');
+  }));
+
+test('after a retry, a race that begins with other calls is known by its open rival', () =>
+  withJob(async ({ jobs, work, end }) => {
+    work(async ({ run: count }, run) => {
+      await run.step('pack', () => count === 1 && down()).catch(String);
+      const deadline = late(run);
+      await wait(1);
+      const both = () => Promise.all([ship(run, 'a'), ship(run, 'b')]).then(() => 'ship');
+      const winner = await Promise.race([count === 1 ? both() : wait(5_000).then(both), deadline]);
+      return count === 1 ? down() : winner;
+    }, QUIET);
+    expect(await end()).toContain('503');
+    await jobs.retry('a', { from: 'pack' });
+    expect(await end()).toBe('ship');
+  }));
 
 test('the failure that has won a race decides nothing after its retry', () =>
   withJob(async ({ jobs, work, end }) => {
