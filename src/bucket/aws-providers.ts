@@ -1,7 +1,7 @@
 import { asError, codeOf, oneLine } from '../lib/index.ts';
 import { BucketError } from './bucket.ts';
-import { type Environment, proxyFor, proxyUrlOf, SecureAgent } from './proxy.ts';
-import type { S3Credentials, S3Options } from './s3-settings.ts';
+import { proxyFor, proxyUrlOf, SecureAgent } from './proxy.ts';
+import type { Environment, S3Credentials, S3Options } from './s3-settings.ts';
 
 /* Temporary credentials from AWS's own providers, which are an optional package. */
 

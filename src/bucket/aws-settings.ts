@@ -5,7 +5,8 @@ import { amazonHost } from './aws-hosts.ts';
 import { keysOf, type Profile, profileIn } from './aws-profile.ts';
 import { providedCredentials, type RoleSource } from './aws-providers.ts';
 import { BucketError } from './bucket.ts';
-import { type Environment, proxyFor } from './proxy.ts';
+import { proxyFor } from './proxy.ts';
+import type { Environment } from './s3-settings.ts';
 import { addressingOf, type S3Options, s3PlaceOf } from './s3-settings.ts';
 import { type Line, linesOf } from './secret-file.ts';
 

@@ -11,10 +11,9 @@ import { type Address, hostLookup } from '../io/index.ts';
 import { oneLine, withoutLogin } from '../lib/index.ts';
 import { pemText } from '../tls/index.ts';
 import { BucketError } from './bucket.ts';
+import type { Environment } from './s3-settings.ts';
 
 /* The way to a store: through a proxy, and with a private authority. */
-
-export type Environment = Readonly<Record<string, string | undefined>>;
 
 /** The proxy that HTTPS_PROXY, HTTP_PROXY and NO_PROXY give for a URL. Lower case wins. */
 export function proxyFor(target: string, environment: Environment): string | undefined {

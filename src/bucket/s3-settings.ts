@@ -2,6 +2,8 @@ import { oneLine, withoutLogin } from '../lib/index.ts';
 import { amazonHost } from './aws-hosts.ts';
 import { BucketError } from './bucket.ts';
 
+export type Environment = Readonly<Record<string, string | undefined>>;
+
 /** An access key of S3. */
 export interface S3Credentials {
   readonly accessKeyId: string;

@@ -9,7 +9,8 @@ import { Authority } from '../tls/testing/authority.ts';
 import { amazonHost } from './aws-hosts.ts';
 import type { S3Flags } from './aws-settings.ts';
 import { findS3Options, s3Bucket, withRepeatablePuts } from './index.ts';
-import { type Environment, proxyFor, proxyUrlOf, SecureAgent } from './proxy.ts';
+import { proxyFor, proxyUrlOf, SecureAgent } from './proxy.ts';
+import type { Environment } from './s3-settings.ts';
 import { KEYS, mockProxy, mockStore, type StoreCall } from './testing/mock-store.ts';
 import { namesIn } from './testing/suite.ts';
 
