@@ -1,6 +1,6 @@
 import type { Usage } from '../api/index.ts';
 import { DEFAULT_LIMITS, KvError, type MemberStatus } from '../api/index.ts';
-import { simulator, systemClock, systemRandom } from '../io/index.ts';
+import { checkRuntime, simulator, systemClock, systemRandom } from '../io/index.ts';
 import { assert } from '../lib/index.ts';
 import {
   type AtomicOptions,
@@ -164,6 +164,7 @@ export class Clerk<D extends ValueAs = 'text'> {
    * await client.close();
    */
   static async connect<D extends ValueAs = 'text'>(options: ClerkOptions<D>): Promise<Clerk<D>> {
+    checkRuntime();
     const simulated = simulator().connect(options) as Promise<Clerk<D>> | null;
     if (simulated !== null) return await simulated;
     const { refuseExpiredSession: notesNames, fetch } = checkOptions(options);

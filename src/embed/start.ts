@@ -1,4 +1,4 @@
-import { LogThrottle, onAbort } from '../io/index.ts';
+import { checkRuntime, LogThrottle, onAbort } from '../io/index.ts';
 import { Closers, Shutdown, sharesAddress, watchFiles } from '../member/index.ts';
 import { openDirectory } from './directory.ts';
 import { reasonOf } from './error.ts';
@@ -31,6 +31,7 @@ const usedMachines = new WeakSet<Machine>();
 export async function startReplica<M extends Machine>(
   given: StartReplicaOptions<M>,
 ): Promise<RunningReplica<M>> {
+  checkRuntime();
   const options = checkedOptions(given);
   const config = await readConfig(options);
   const { machine, signal } = options;

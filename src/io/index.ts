@@ -28,6 +28,7 @@ export { adaptedLog } from './plain-fields.ts';
 export { type Random, systemRandom } from './random.ts';
 export { RankedQueues } from './ranked-queues.ts';
 export { renameWithRetries } from './rename.ts';
+export { checkRuntime } from './runtime.ts';
 export { openScratchFile, type ScratchFile } from './scratch-file.ts';
 export {
   NO_SIMULATOR,

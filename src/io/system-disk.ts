@@ -5,6 +5,7 @@ import { codeOf } from '../lib/index.ts';
 import { isBundled, KEEP_EXTERNAL } from './bundled.ts';
 import { type Disk, DiskError, type DiskFile, type DiskLock } from './disk.ts';
 import { renameWithRetries } from './rename.ts';
+import { checkRuntime } from './runtime.ts';
 
 const { O_CREAT, O_DIRECTORY, O_DSYNC, O_EXCL, O_NOFOLLOW, O_RDONLY, O_RDWR } = fs.constants;
 const DIRECTORY_MODE = 0o700;
@@ -287,6 +288,7 @@ async function lock(directory: string): Promise<DiskLock> {
  * versions. Loaded on first use, because a member in memory needs no native code.
  */
 function nativeLocks(path: string): NativeLocks {
+  checkRuntime();
   const name = 'fs-native-extensions';
   const file = `prebuilds/${process.platform}-${process.arch}/${name}.node`;
   try {

@@ -3,6 +3,7 @@ import { encodeMembers, type MemberStatus } from '../api/index.ts';
 import {
   type Address,
   abortable,
+  checkRuntime,
   containedLog,
   type Io,
   memoryDisk,
@@ -140,6 +141,7 @@ export interface LaunchedServer {
  * await member.close();
  */
 export async function startServer(wanted: ServerOptions = {}): Promise<Server> {
+  checkRuntime();
   return (await launchServer(wanted)).server;
 }
 
