@@ -1,8 +1,8 @@
 import { PerformanceObserver } from 'node:perf_hooks';
 import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8';
 
-/** Both semi-spaces together. They double, so the last growth leads to at most twice this size. */
-const GROWING_BYTES_MAX = 9 * 1024 * 1024;
+/** The capacity of one of the two semi-spaces. It doubles, so the last growth leads to 8 MiB. */
+const GROWING_BYTES_MAX = 5 * 1024 * 1024;
 
 /**
  * Stops the growth of V8's young generation at about 16 MiB. Under any steady load, Node lets it
@@ -15,7 +15,9 @@ export function limitYoungGeneration(): void {
   const check = (): void => {
     const young = getHeapSpaceStatistics().find(({ space_name: name }) => name === 'new_space');
     // V8 shrinks the spaces of an idle process, so they must be able to grow again.
-    const isSmall = (young?.space_size ?? 0) <= GROWING_BYTES_MAX;
+    // `space_size` counts only the pages that have been used, so it tells of a growth too late.
+    const capacity = (young?.space_used_size ?? 0) + (young?.space_available_size ?? 0);
+    const isSmall = capacity <= GROWING_BYTES_MAX;
     if (isSmall !== mayGrow) setFlagsFromString(`--semi-space-growth-factor=${isSmall ? 2 : 1}`);
     mayGrow = isSmall;
   };
