@@ -203,7 +203,8 @@ test('heartbeats and entries arrive while the bulk lane is full to its limit', a
   one.transport.send([heartbeat(1n, 2n, 42), append(1n, 2n)]);
   await until(() => deaf.heard.length === 2);
   expect(deaf.heard).toContainEqual(heartbeat(1n, 2n, 42));
-  expect(deaf.heard).toContainEqual(append(1n, 2n));
+  // The clone has plain bytes in place of a Buffer.
+  expect(structuredClone(deaf.heard)).toContainEqual(append(1n, 2n));
 });
 
 test('close gives back every socket and timer', async () => {
