@@ -17,7 +17,9 @@ export async function shareGeneratedJobs(main: string): Promise<void> {
   onTestFinished(() => warned.mockRestore());
   for (const seed of seedsOr(sized({ quick: 6, full: 60 }), THEME_NAMES.indexOf('tenants'))) {
     const drawn = drawScenario(seed);
-    const scenario = { ...drawn, workers: Math.max(2, drawn.workers) };
+    // A plain handler of 0.9.0 cannot tell an event with the data null from a timeout.
+    const jobs = drawn.jobs.map((job) => ({ ...job, approval: true as const }));
+    const scenario = { ...drawn, jobs, workers: Math.max(2, drawn.workers) };
     const log = await withVirtualRig((rig) => runScenario(scenario, rig), release);
     const replay = `SEED=${seed} npx vitest run test/upgrade -t "generated jobs"`;
     const { broken, report } = verdictOn({ scenario, log, slackMs: 50 }, replay, UNTIMED);
