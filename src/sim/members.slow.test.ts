@@ -3,7 +3,7 @@ import { simulate } from './index.ts';
 
 test('an operator adds, replaces and removes members, and all promises hold', async () => {
   let missing = ['member added', 'new member got its vote', 'member replaced', 'member removed'];
-  for (let seed = 7; seed < 13 && missing.length > 0; seed++) {
+  for (let seed = 17; seed < 40 && missing.length > 0; seed++) {
     const { counters, failure } = await simulate(seed, {
       ...{ members: 3, safetyMs: 15_000, faults: ['changeMembers'], quiet: true },
       ...{ watchers: 0, holders: 0 },

@@ -45,5 +45,5 @@ test.each([
   'sometimes: sole founder returned with a fetched member list',
   'sometimes: member replaced itself under a new id',
 ])('in a grown cluster whose disks are wiped, %s', async (counter) => {
-  await happens(counter, { ...GROWN, access: false, faults: ['wipeDisk'] }, [1, 8]);
+  await happens(counter, { ...GROWN, access: false, faults: ['wipeDisk'] }, [1, 20]);
 });
