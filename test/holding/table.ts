@@ -254,7 +254,10 @@ class Trial {
     const isRemoved = fault === 'a deleted key' || fault === 'a revoked lease';
     rule('the fault has struck', this.#hasStruck).toBe(true);
     if (fault === 'a hang') {
-      if (kind === 'lock') rule('rule 6', told + warnings()).toContain(`"${name}": has waited`);
+      // Another process holds the second permit, and may still release it.
+      if (recipe === 'semaphore') rule('rule 6', told).toContain('TimeoutError');
+      else if (kind === 'lock')
+        rule('rule 6', told + warnings()).toContain(`"${name}": has waited`);
       else rule('rule 6', told).toContain('timeoutMs');
       return;
     }

@@ -16,7 +16,7 @@ import { verifyBackupOn } from '../../src/backup/verify.ts';
 import type { MembersOptions } from '../../src/client/index.ts';
 import { memoryDisk, silentLog } from '../../src/io/index.ts';
 import type { Member } from '../../src/server/internal.ts';
-import { context } from '../../src/sim/app/context.ts';
+import { context, outside } from '../../src/sim/app/context.ts';
 import type { Incarnation } from '../../src/sim/app/incarnation.ts';
 import type { Cluster } from '../../src/sim/world/cluster.ts';
 import { memoryEngines } from '../../src/store/index.ts';
@@ -94,7 +94,9 @@ export class SimulatedBackup {
     };
     while (!signal.aborted) {
       try {
-        await new Backup(options, LIMITS, ioOf(this.#stage)).run();
+        const io = ioOf(this.#stage);
+        // Its constructor refuses a simulated process, which would usually reach a real cluster.
+        await outside(() => new Backup(options, LIMITS, io)).run();
         return true;
       } catch (error) {
         const isUnfinished = error instanceof BackupError && error.code === 'NOT_COVERED';

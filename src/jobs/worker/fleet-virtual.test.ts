@@ -115,7 +115,8 @@ slow(`a job, a cancel and a stop take few requests with ${MANY} workers`, () =>
   withFleet(async ({ jobs, start, requestsOf }) => {
     const workers = await start(MANY, (job, run) => job.data === null || hang(job, run));
     await wait(10_000);
-    expect(await requestsOf(() => jobs.add(null))).toBeLessThanOrEqual(10);
+    // A clerk's first add also reads the offset of the queue's orders.
+    expect(await requestsOf(() => jobs.add(null))).toBeLessThanOrEqual(11);
     expect(await requestsOf(() => jobs.add(null, { delayMs: 100 }))).toBeLessThanOrEqual(20);
     const [id = ''] = await addJobs(jobs, MANY);
     // Each worker records its long run once.

@@ -46,10 +46,19 @@ export function* concurrency({ log, scenario }: Evidence): Iterable<Finding> {
       log.of(other, job).some((span) => span.run === run && isActiveAt(span, atMs));
     return kind === 'effect' && atMs - startMs >= BRANCH_WAIT_MS && has('step') && !has('attempt');
   };
+  // A branch that gets a lock during the pause of another step does not wait for a slot.
+  const wasUrgent = ({ job, run }: Span, atMs: number): boolean =>
+    log.of('read', job).some((read) => {
+      const { name, startMs, endMs } = read;
+      if (read.run !== run || !/^(section|permit)$/.test(name) || (endMs ?? Infinity) > atMs)
+        return false;
+      const isOpen = (span: Span) => span.run === run && isActiveAt(span, endMs ?? 0);
+      return log.of('step', job).some((step) => step.startMs < startMs && isOpen(step));
+    });
   for (const { job, process, startMs } of working) {
-    const beside = working.filter(
-      (span) => span.process === process && isActiveAt(span, startMs) && !isUnseen(span, startMs),
-    );
+    const beside = working
+      .filter((span) => span.process === process && isActiveAt(span, startMs))
+      .filter((span) => !isUnseen(span, startMs) && !wasUrgent(span, startMs));
     const { size } = new Set(beside.map(({ run }) => run));
     if (size > scenario.options.concurrency)
       yield { job, said: `was one of ${size} jobs that worked in ${process.name} at ${startMs}` };
