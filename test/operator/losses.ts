@@ -57,8 +57,10 @@ export const LOSSES = {
       await loseDisk(site, machine);
       page.startEmpty(site, machine, machine.units[0]);
       if (machine.unit.join !== undefined) return;
-      // Doctor would speak first.
-      await site.until(`${machine.name} says what it waits for`, () => hasAdvised(machine));
+      // Doctor would speak first. In a larger cluster, the rest can still give it a new id.
+      const isRenewed = () => machine.lines().some((line) => line.includes('asking for a new id'));
+      const hasSpoken = (): boolean => hasAdvised(machine) || isRenewed();
+      await site.until(`${machine.name} says what it waits for`, hasSpoken);
     },
   },
 
