@@ -1,7 +1,8 @@
-import { chmod, mkdtemp, readdir, rm, stat } from 'node:fs/promises';
+import promises, { chmod, mkdtemp, readdir, rm, stat } from 'node:fs/promises';
+import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { expectMode } from '../io/testing/files.ts';
 import { fencedFile } from './fenced-file.ts';
 
@@ -21,6 +22,22 @@ test('a smaller token can neither write nor open after a larger one', async () =
   await expect(fencedFile(path, 9)).rejects.toThrow(said);
   await expect(old.write('late')).rejects.toThrow(said);
   expect(await file.read()).toBe('nine');
+});
+
+test('a write that the next holder overtakes says so', async () => {
+  const path = await newPath();
+  const old = await fencedFile(path, 9);
+  const { rename } = promises;
+  const spy = vi.spyOn(promises, 'rename').mockImplementationOnce(async (from, to) => {
+    await fencedFile(path, 10);
+    await rename(from, to);
+  });
+  syncBuiltinESMExports();
+  onTestFinished(() => {
+    spy.mockRestore();
+    syncBuiltinESMExports();
+  });
+  await expect(old.write('late')).rejects.toMatchObject({ code: 'LEASE_LOST' });
 });
 
 test('a write keeps the permissions', async () => {

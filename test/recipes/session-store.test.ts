@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import session, { type Session, type SessionData, type SessionOptions } from 'express-session';
 import { afterEach, describe, expect, test, vi } from 'vitest';
@@ -227,11 +228,18 @@ test('a request that began in time renews a session that ended meanwhile', async
 
 test('a get waits for the pending save of its session', async () => {
   const world = new MachineWorld();
-  const store = sessionStore(await world.clerk(), session);
+  const clerk = await world.clerk();
+  const store = sessionStore(clerk, session);
   const get = promisify(store.get.bind(store));
-  // The save must first open a session, so the read would overtake it.
+  const getEntry = vi.spyOn(clerk, 'getEntry');
   store.set('ann', { cookie: { originalMaxAge: null }, userId: 'ann' });
-  expect(await world.runThoroughly(get('ann'))).toMatchObject({ userId: 'ann' });
+  await setImmediate();
+  const reads = getEntry.mock.calls.length;
+  const getting = get('ann');
+  // The world stands still, so the save cannot end.
+  await setImmediate();
+  expect(getEntry).toHaveBeenCalledTimes(reads);
+  expect(await world.runThoroughly(getting)).toMatchObject({ userId: 'ann' });
 });
 
 test('clear deletes nothing while a key of the application is among the sessions', async () => {

@@ -45,8 +45,15 @@ export class ProjectCopy {
     Object.assign(process.env, { QUORATE_TEST_TIERS: 'quick', QUORATE_TEST_BUILT: '1' });
     process.env.NODE_COMPILE_CACHE ??= join(root, 'compiled');
     process.chdir(root);
-    const experimental = { fsModuleCachePath: join(root, 'transformed') };
-    const options = { root, watch: false, bail: 1, cache: false, reporters: [{}], experimental };
+    const fsModuleCachePath = join(root, 'transformed');
+    const options = {
+      root,
+      watch: false,
+      bail: 1,
+      cache: false,
+      reporters: [{}],
+      fsModuleCachePath,
+    };
     this.#vitest = await createVitest('test', options);
     await this.#vitest.standalone();
   }

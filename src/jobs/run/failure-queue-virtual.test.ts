@@ -315,7 +315,7 @@ test('retry is refused if that job begins just before its commit', () =>
   withFailure(async ({ clerk, jobs }) => {
     const own = KEYS.sibling('failures');
     const take = { move: { prefix: own.ready }, to: own.takenBy('w'), limit: 1 };
-    beforeTxn(clerk, () => clerk.txn({ success: [take] }));
+    beforeTxn(clerk, () => clerk.txn({ success: [take] }), `delete: '${KEYS.failed}a'`);
     await expect(jobs.retry('a')).rejects.toThrow('may have been undone by its failureQueue');
   }));
 
@@ -323,7 +323,7 @@ test('retryAll reports a job whose clean-up begins just before its commit', () =
   withFailure(async ({ clerk }) => {
     const own = KEYS.sibling('failures');
     const take = { move: { prefix: own.ready }, to: own.takenBy('w'), limit: 1 };
-    beforeTxn(clerk, () => clerk.txn({ success: [take] }));
+    beforeTxn(clerk, () => clerk.txn({ success: [take] }), `delete: '${KEYS.failed}a'`);
     const report = await retryAllJobs(clerk, KEYS, {});
     expect(report).toMatchObject({ retried: 0, skipped: 1, left: { cleanUp: 1 } });
   }));
@@ -332,7 +332,7 @@ test('retryAll with force retries a job whose clean-up begins just before its co
   withFailure(async ({ clerk, jobs }, failures) => {
     const own = KEYS.sibling('failures');
     const take = { move: { prefix: own.ready }, to: own.takenBy('w'), limit: 1 };
-    beforeTxn(clerk, () => clerk.txn({ success: [take] }));
+    beforeTxn(clerk, () => clerk.txn({ success: [take] }), `delete: '${KEYS.failed}a'`);
     expect(await jobs.retryAll({ force: true })).toBe(1);
     expect(await failures.counts()).toMatchObject(NO_JOBS);
   }));

@@ -1,3 +1,4 @@
+import { inspect } from 'node:util';
 import { afterAll, beforeAll, onTestFinished, vi } from 'vitest';
 import type { Clerk } from '../../client/index.ts';
 import { jobOf, Keys, type Located } from '../../jobs/format/index.ts';
@@ -24,9 +25,11 @@ export function sharedMember(): () => Clerk {
   return () => clerk.within(`${++count}/`);
 }
 
-/** Runs `rival` once, after the reads of a call and just before its next `txn`. */
-export function beforeTxn(clerk: Clerk, rival: () => Promise<unknown>): void {
+/** Runs `rival` once, after the reads of a call and just before its next `txn` with this text. */
+export function beforeTxn(clerk: Clerk, rival: () => Promise<unknown>, holding = ''): void {
+  const txn = clerk.txn.bind(clerk);
   const spy = vi.spyOn(clerk, 'txn').mockImplementation(async (...given) => {
+    if (!inspect(given[0], { depth: 5 }).includes(holding)) return await txn(...given);
     spy.mockRestore();
     await rival();
     return await clerk.txn(...given);

@@ -94,8 +94,23 @@ function doors({ leads = true } = {}) {
   });
   const service = createService(parts, hub);
   const { forwarding } = supportClerks(parts, service, forwarder, { add: () => () => {} });
-  return { proposed, forwarded, service, forwarding, forwarder, clock, machine };
+  return { proposed, forwarded, service, forwarding, forwarder, clock, machine, parts };
 }
+
+test('a command waits until a new leader has raised the level', () => {
+  const { parts, service, proposed } = doors();
+  const waiting: ((refusal: null) => void)[] = [];
+  const founding = { mustWait: true, wait: waiting.push.bind(waiting) };
+  Object.assign(parts, { founding: () => founding });
+  service.execute(
+    encodeCommand({ type: 'operation', session: null, operation: put('k', 'v') }),
+    () => {},
+  );
+  expect(proposed).toHaveLength(0);
+  founding.mustWait = false;
+  for (const resume of waiting) resume(null);
+  expect(proposed).toHaveLength(1);
+});
 
 test('only a leader itself proposes a cluster command: no door lets one through', () => {
   const { proposed, service, forwarder } = doors();

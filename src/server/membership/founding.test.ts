@@ -120,6 +120,15 @@ function previous(cluster: ClusterState): Lineage {
   return { ...lineageOf(cluster, false), levelMax: LEVEL_MIN };
 }
 
+test('a new leader whose state still replays the log raises no level', () => {
+  scene = new Scene();
+  scene.meet(2n, BLANK);
+  scene.isCurrent = false;
+  expect(scene.next()).toEqual([]);
+  scene.isCurrent = true;
+  expect(scene.next()).toEqual([KEEP_FOUNDING]);
+});
+
 test('the founding ends when all founders were seen; the life comes when all know that', () => {
   scene = new Scene();
   scene.meet(2n, BLANK);
