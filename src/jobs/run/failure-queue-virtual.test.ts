@@ -8,14 +8,7 @@ import { forecastRetry } from '../admin/failures.ts';
 import { Keys } from '../format/index.ts';
 import { type Queue, queue } from '../queue.ts';
 import { QUEUE_LIMITS } from '../records/limits.ts';
-import {
-  collectWarnings,
-  down,
-  HOUR_MS,
-  type Scene,
-  withJob,
-  withQueue,
-} from '../testing/job-scene.ts';
+import { collectWarnings, down, type Scene, withJob, withQueue } from '../testing/job-scene.ts';
 import type { JobFailure, JobHandler, WorkOptions } from './context.ts';
 import { NESTED_FAILURES_MAX } from './failure-queue.ts';
 
@@ -277,7 +270,7 @@ test('discard leaves that job alone, and retry needs force also after its status
     work(() => {}, {}, failures);
     await sleep(500);
     expect(await failures.counts({ withDone: true })).toMatchObject({ done: 2 });
-    await sleep(HOUR_MS);
+    await sleep(12 * 60_000);
     expect(await failures.counts({ withDone: true })).toMatchObject({ done: 0 });
     await expect(jobs.retry('a')).rejects.toThrow('may have been undone by its failureQueue');
     expect([await jobs.retry('a', { force: true }), await end()]).toEqual([true, 'published']);
