@@ -6,8 +6,7 @@ import { keysOf, type Profile, profileIn } from './aws-profile.ts';
 import { providedCredentials, type RoleSource } from './aws-providers.ts';
 import { BucketError } from './bucket.ts';
 import { proxyFor } from './proxy.ts';
-import type { Environment } from './s3-settings.ts';
-import { addressingOf, type S3Options, s3PlaceOf } from './s3-settings.ts';
+import { addressingOf, type Environment, type S3Options, s3PlaceOf } from './s3-settings.ts';
 import { type Line, linesOf } from './secret-file.ts';
 
 /* Finds a store's settings as AWS's command line does: in flags, variables, and the profile. */
