@@ -28,8 +28,11 @@ export type Section = keyof typeof SECTIONS;
 /** The rows that keep a replay from acting otherwise. They sort between events and races. */
 export const GUARDS = '.guards/';
 
-/** The end of a `Promise.race`, or an operator's leave to go on without one check. */
-export type GuardKind = 'decision' | 'waiver';
+/**
+ * The end of a `Promise.race`, the start of a step after a failure, or an operator's leave to go on
+ * without one check.
+ */
+export type GuardKind = 'decision' | 'start' | 'waiver';
 
 export function guardName(kind: GuardKind, name: string): string {
   return `${kind}/${name}`;

@@ -10,7 +10,8 @@ import { decode, type JobAddress } from './values.ts';
  *   .retries/NAME   StoredAttempts
  *   .waits/NAME     StoredWait of a `waitFor`
  *   .events/NAME    StoredEvent
- *   .guards/NAME    StoredDecision, or a StoredValue without value for a waiver
+ *   .guards/NAME    StoredDecision, StoredAttempts without attempts for a start, or StoredValue
+ *                   without value for a waiver
  *   .data           StoredValue
  *
  * A `fanOut` also has a StoredChild for each pending child, and a StoredValue for each page.

@@ -33,6 +33,11 @@ export class CallHistory {
     return this.#called.has(key);
   }
 
+  /** The highest position that the handler had got when it made this call. */
+  seenPositionOf(key: string): number | undefined {
+    return this.#called.get(key);
+  }
+
   /** Call it for each stored row, in the order of the keys. */
   noteRow(key: string, row: StoredCall): void {
     const attempts: StoredAttempts = row;

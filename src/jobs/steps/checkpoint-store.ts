@@ -100,6 +100,13 @@ export class CheckpointStore {
     return this.rows.has(key) || this.row('retries', name)?.startedMs !== undefined;
   }
 
+  /** True if this step has a failed attempt, or the mark of its start. */
+  hasBegun(name: string): boolean {
+    return (
+      this.rows.has(this.keyOf('retries', name)) || this.rows.has(this.guardKeyOf('start', name))
+    );
+  }
+
   /** The space that the job's outcomes take. */
   get storedBytes(): number {
     return this.bytes + this.#sizes.size * ROW_BYTES;
@@ -220,6 +227,7 @@ export class CheckpointStore {
     const { context, taken, stop } = this.#call;
     const retries = this.keyOf('retries', '');
     const steps = this.keyOf('steps', '');
+    const starts = this.guardKeyOf('start', '');
     const span = {
       prefix: context.keys.checkpointsOf(taken.job.id, null),
       from: this.keyAt(GUARDS),
@@ -229,7 +237,9 @@ export class CheckpointStore {
     for await (const entry of context.clerk.scan(span, withoutTimeout(stop.signal))) {
       const { key, value, modRevision } = entry;
       if (!this.#isCall(key)) {
-        if (this.#isGuard(key))
+        if (key.startsWith(starts))
+          this.missed.noteRow(steps + key.slice(starts.length), rowOf(context.keys, entry));
+        else if (this.#isGuard(key))
           this.decisions.noteRow(
             this.placeOf(key).slice(GUARDS.length),
             rowOf(context.keys, entry),

@@ -157,10 +157,15 @@ export class Decisions {
     if (at >= 0) this.#open.splice(at, 1);
   }
 
-  /** Judges such an end later. A timer may have beaten the `await` before the old winner's step. */
+  /**
+   * Judges such an end later. A timer may have beaten the `await` before the old winner's step, or
+   * the read of that step's outcome.
+   */
   judgeForeign(end: BranchEnd): Lack | null {
+    const mayBeSame = (it: StoredDecision): boolean =>
+      it.openers === undefined || this.#sharesOpener(end.race, it);
     const decision = this.#open.find(
-      (it) => !it.isEarly && it.openers === undefined && this.#mayOverturn(end, it),
+      (it) => !it.isEarly && mayBeSame(it) && this.#mayOverturn(end, it),
     );
     return decision === undefined ? null : this.#lackOf(decision);
   }
@@ -219,9 +224,13 @@ export class Decisions {
     const { race, index } = end;
     const { branches, winner, openers = [] } = decision;
     if (branches !== race.branches || winner === index) return false;
-    const isShared = openers.some((call) => race.openers.includes(this.#store.keyAt(call)));
-    const mayBeSame = isShared || openers.length + race.openers.length < 2;
+    const mayBeSame =
+      this.#sharesOpener(race, decision) || openers.length + race.openers.length < 2;
     return mayBeSame && this.#compare(end, decision) === 'contradicts';
+  }
+
+  #sharesOpener(race: OpenRace, { openers = [] }: StoredDecision): boolean {
+    return openers.some((call) => race.openers.includes(this.#store.keyAt(call)));
   }
 
   #lackOf({ after, tookMs }: StoredDecision): Lack {

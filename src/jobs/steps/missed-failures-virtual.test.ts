@@ -1,10 +1,10 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import type { JobRun } from '../../recipes/index.ts';
+import type { JobHandler, JobRun } from '../../recipes/index.ts';
 import { down, HOUR_MS, withJob } from '../testing/job-scene.ts';
 
 const QUIET = { leaseTtlMs: HOUR_MS, attempts: 2, backoffMs: 10, onError() {} };
-const REFUSAL = /step "send" is new, .* step "ship".* old name.* retry job "a" with force/;
+const REFUSAL = /step "send(-label)?" is new, .* step "ship".* old name.* retry job "a" with force/;
 
 /** Its steps record their names. `ship` and `alert` fail. */
 type Step = (name: string) => Promise<unknown>;
@@ -55,6 +55,18 @@ const SHAPES = Object.entries<(name: string) => Release>({
     Promise.all([wait(name === 'ship' ? 0 : 3_000).then(() => order(step, name)), mails(step)]),
   'with a read in its catch, beside other steps': (name) => (step) =>
     Promise.all([step(name).catch(() => wait(100).then(() => step('refund'))), mails(step)]),
+  'with both reads, beside other steps': (name) => (step) =>
+    Promise.all([
+      wait(name === 'ship' ? 0 : 3_000).then(() =>
+        step(name).catch(() => wait(100).then(() => step('refund'))),
+      ),
+      mails(step),
+    ]),
+  'after a renamed step': (name) => (step) => step(`${name}-label`).then(() => order(step, name)),
+  'after a removed step': (name) => async (step) => {
+    if (name === 'ship') await step('pack');
+    await order(step, name);
+  },
 });
 
 test.each(SHAPES)('a renamed step does not ship a refunded order: %s', (_, release) =>
@@ -66,7 +78,48 @@ test.each(SHAPES)('a renamed step does not ship a refunded order: %s', (_, relea
   }),
 );
 
-test('force runs a step that was added directly before the failed one, and keeps the failure', () =>
+test('a renamed step does not ship an order whose handler has thrown after the refund', () =>
+  deploy(
+    [(step) => order(step).then(down), (step) => order(step, 'send')],
+    async ({ effects, end }) => {
+      expect([await end(), effects]).toEqual([expect.stringMatching(REFUSAL), ['refund']]);
+    },
+  ));
+
+test.each([
+  ['alone', false, true],
+  ['beside other steps', true, true],
+  ['in a release without marks', false, false],
+])('a renamed step does not ship an order whose refund was cut off: %s', (_, hasMails, hasMarks) =>
+  withJob(async ({ clerk, jobs, work }) => {
+    const effects: string[] = [];
+    const release =
+      (name: string): JobHandler =>
+      (_, run) => {
+        const step = stepOf(run, effects);
+        const refund = () => run.step('refund', () => wait(HOUR_MS));
+        const answer = () => wait(hasMails ? 100 : 0).then(refund);
+        return Promise.all([step(name).catch(answer), hasMails && mails(step)]);
+      };
+    await (await wait(1_000, work(release('ship'), { ...QUIET, graceMs: 0 })))();
+    for await (const { key } of clerk.scan({ prefix: 'queue/q/checkpoint/' }))
+      if (!hasMarks && key.includes('.guards/')) await clerk.delete(key);
+    work(release('send'), QUIET);
+    await expect(jobs.result('a')).rejects.toThrow(REFUSAL);
+    expect(effects).not.toContain('send');
+  }),
+);
+
+test('a step that was cut off runs again if the swallowed failure before it is removed', () =>
+  withJob(async ({ work, end }) => {
+    const old: JobHandler = (_, run) =>
+      swallowed(stepOf(run, [])).then(() => run.step('mail', () => wait(HOUR_MS)));
+    await (await wait(1_000, work(old, { ...QUIET, graceMs: 0 })))();
+    work((_, run) => run.step('mail', () => 'sent'), QUIET);
+    expect(await end()).toBe('sent');
+  }));
+
+test('force runs a step that was added before the failed one, and keeps the failure', () =>
   deploy(
     [(step) => order(step), (step) => step('send').then(() => order(step))],
     async ({ effects, end, retry }) => {
@@ -101,17 +154,16 @@ test.each<[string, Release, Release]>([
       for (const name of ['m1', 'new', 'm2', 'm3']) await step(name);
     },
   ],
-  ['steps are added earlier', charged, (step) => mails(step).then(() => charged(step))],
+  [
+    'steps are added earlier, and none has failed',
+    (step) => step('z'),
+    (step) => mails(step).then(() => step('z')),
+  ],
   ['steps are added later', charged, (step) => charged(step).then(() => mails(step))],
   [
     'steps are added beside a slow read',
     (step) => order(step),
     (step) => Promise.all([mails(step), wait(30_000).then(() => order(step))]),
-  ],
-  [
-    'the failure was in the catch of a passing error',
-    (step) => swallowed(step).then(() => step('release').then(down)),
-    mails,
   ],
 ])('a job goes on if %s', (_, old, next) =>
   deploy([old, next], async ({ effects, end }) => {

@@ -7,12 +7,12 @@ import { toForce, withCheck } from './replay-check.ts';
  * A step has failed for good, and the handler has answered with other steps, such as a refund. If
  * that step is renamed, a replay would run it again, skip the `catch`, and ship a refunded order.
  *
- * 1. A failure is *missed* if the handler has got to its place, but has called neither that step
- *    nor the steps that answered it. So a step whose failure was only swallowed can be removed.
- * 2. No new step begins while a failure is missed. After a minute, the attempt fails. A step that
- *    was added directly before the failed one looks like its new name, and fails too.
- * 3. The failure may itself be in the `catch` of an error that has ended the last attempt. The next
- *    attempt need not get there, so it stores a waiver.
+ * 1. A failure is *missed* while the handler has called neither that step nor all steps that began
+ *    after it. A step counts from its start, because seen-failures.ts then leaves a mark.
+ * 2. No new step begins while a failure is missed. After a minute, the attempt fails. Any new step
+ *    may be the new name, because the calls before it may have changed too.
+ * 3. A new step may begin if the handler has already made the calls that directly followed the
+ *    failure. It has then passed that place, so a swallowed failure can be removed.
  */
 
 /** A parallel branch may call the step after an `await` of its own. */
@@ -37,7 +37,6 @@ export class MissedFailures {
   readonly #call: Call;
   readonly #store: CheckpointStore;
   readonly #calls: Stored[] = [];
-  readonly #keysByPosition = new Map<number | undefined, string>();
   /** By key. */
   readonly #uncalled = new Map<string, Failure>();
   #lastPosition = 0;
@@ -51,15 +50,14 @@ export class MissedFailures {
     this.#store = store;
   }
 
-  /** Call it for the stored row of each call, and then call `load`. */
+  /** Call it for each stored row of a call and for each mark, and then call `load`. */
   noteRow(key: string, row: StoredCall): void {
     const { position, isOptional, outer }: StoredAttempts = row;
     if (isOptional || outer !== undefined) return;
     const isWait = row.dueMs !== undefined && !key.startsWith(this.#store.keyOf('retries', ''));
     this.#calls.push({ key, row, isWait });
-    if (position === undefined) return;
-    this.#keysByPosition.set(position, key);
-    if ('caught' in row) this.#uncalled.set(key, { key, row, isWait, position });
+    if (position !== undefined && 'caught' in row)
+      this.#uncalled.set(key, { key, row, isWait, position });
   }
 
   load(): void {
@@ -83,8 +81,7 @@ export class MissedFailures {
 
   /** Await it before an attempt. Null if that may begin now. */
   untilFound({ name, what }: { name: string; what: string }): Promise<void> | null {
-    const isNew = this.#uncalled.size > 0 && this.#store.row('retries', name) === null;
-    return isNew ? this.#hold(what) : null;
+    return this.#uncalled.size === 0 || this.#store.hasBegun(name) ? null : this.#hold(what);
   }
 
   close(): void {
@@ -94,20 +91,11 @@ export class MissedFailures {
   }
 
   async #hold(what: string): Promise<void> {
-    const store = this.#store;
-    // Otherwise the calls of a parallel branch could pass for the answer.
-    const unpassed = new Set(
-      this.#uncalled.values().filter((it) => !this.#laterThan(it).some(this.#isCalled)),
-    );
-    const find = () => this.#uncalled.values().find((it) => this.#isMissed(it, unpassed.has(it)));
-    await store.order.untilReplayed();
+    // Later calls may be those of a parallel branch, so only the present ones count.
+    const ahead = [...this.#uncalled.values()].filter((it) => !this.#hasPassed(it));
+    const find = () => ahead.find((it) => this.#isMissed(it));
+    await this.#store.order.untilReplayed();
     for (let failure = find(); failure !== undefined && !this.#isClosed; failure = find()) {
-      if (this.#precedesThrow(failure)) {
-        const waiver = store.guardKeyOf('waiver', CHECK + failure.position);
-        await store.put({ [waiver]: { atMs: Date.now() } });
-        this.#uncalled.delete(failure.key);
-        continue;
-      }
       this.#timer ??= this.#call.context.clock.setTimer(PATIENCE_MS, () =>
         this.#giveUp(what, find() ?? failure),
       );
@@ -118,20 +106,19 @@ export class MissedFailures {
     this.#timer = null;
   }
 
-  /** The answer consists of the first steps after the failure, or of all with `needsAll`. */
-  #isMissed(failure: Failure, needsAll: boolean): boolean {
-    const before = this.#keysByPosition.get(failure.row.seenPosition);
-    if (before !== undefined && this.#store.order.deliveriesAt(before) === null) return false;
-    const steps = this.#laterThan(failure).filter((it) => !it.isWait);
-    const seenBy = ({ row }: Stored): number => row.seenPosition ?? startOf(row);
-    const first = Math.min(...steps.map(seenBy));
-    return steps.some((it) => (needsAll || seenBy(it) === first) && !this.#isCalled(it));
+  #hasPassed(failure: Failure): boolean {
+    const next = this.#laterThan(failure).filter(
+      ({ row }) => row.seenPosition === failure.position,
+    );
+    return next.length > 0 && next.every(this.#isCalled);
   }
 
-  #precedesThrow(failure: Failure): boolean {
-    const { attempts, errorFields } = this.#call.taken.job;
-    const hasThrown = attempts > 0 && errorFields?.['replayCheck'] === undefined;
-    return hasThrown && !this.#laterThan(failure).some((it) => it.isWait);
+  #isMissed(failure: Failure): boolean {
+    if (this.#isCalled(failure)) return false;
+    const later = this.#laterThan(failure);
+    if (later.length > 0) return later.some((it) => !it.isWait && !this.#isCalled(it));
+    // Releases up to 0.9.0 have left no marks, and have only noted that some work began.
+    return this.#store.row('retries', this.#store.nameOf(failure.key))?.isHandled === true;
   }
 
   #laterThan(failure: Failure): readonly Stored[] {

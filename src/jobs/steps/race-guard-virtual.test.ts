@@ -447,6 +447,37 @@ test.each([false, true])('a timer that beats a slow read gets no step (after a s
   }),
 );
 
+test('a timer that beats a slow read does not complete the job without a step', () =>
+  withJob(async ({ work, end }) => {
+    const handler: JobHandler = async ({ run: count }, run) => {
+      const read = wait(count === 2 ? 3_000 : 10);
+      const winner = await Promise.race([read.then(() => ship(run)), wait(500, 'too late')]);
+      return winner === 'ship' ? await run.sleep('night', 1_000).then(() => winner) : winner;
+    };
+    work(handler, { ...QUIET, attempts: 2 });
+    expect(await end('a', HOUR_MS)).toBe('ship');
+  }));
+
+test('a timer that beats the read of the stored steps does not win', () =>
+  withJob(async ({ work, end }) => {
+    const handler: JobHandler = async ({ run: count }, run) => {
+      const timer = count === 2 ? Promise.resolve().then(() => 'too late') : wait(500, 'too late');
+      const winner = await Promise.race([ship(run).then(), timer]);
+      return winner === 'ship' ? await run.sleep('night', 1_000).then(() => winner) : winner;
+    };
+    work(handler, { ...QUIET, attempts: 2 });
+    expect(await end('a', HOUR_MS)).toBe('ship');
+  }));
+
+test("a library's race does not keep a repeated job without steps from its end", () =>
+  withJob(async ({ work, end }) => {
+    work(({ run }) => query(5).then(() => (run === 1 ? down() : 'done')), {
+      ...QUIET,
+      attempts: 2,
+    });
+    expect(await end()).toBe('done');
+  }));
+
 test("a library's race delays a parallel step only until a like race has got its old winner", () =>
   withJob(async ({ work, end }) => {
     work(async ({ run: count }, run) => {

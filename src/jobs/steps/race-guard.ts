@@ -99,6 +99,11 @@ export class RaceGuard {
     return this.#held.length > 0;
   }
 
+  /** True if a race without calls has ended, and is not judged yet. */
+  get hasForeign(): boolean {
+    return this.#foreign.size > 0;
+  }
+
   /** True if no missing call can be the winner of a race now. */
   get isOutsideRaces(): boolean {
     return this.#openRaces.size === 0 && !this.isHolding;

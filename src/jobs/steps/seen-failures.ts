@@ -9,16 +9,26 @@ export class SeenFailures {
   /** The rows that record the handler's reaction, by key. */
   readonly #unwritten = new Map<string, Row>();
   #written: Promise<unknown> = Promise.resolve();
+  #hasSeenFailure = false;
 
   constructor(store: CheckpointStore) {
     this.#store = store;
   }
 
   noteStep(name: string): void {
+    this.#hasSeenFailure = true;
     const key = this.#store.keyOf('retries', name);
     const row = this.#store.row('retries', name);
     if (row !== null && row.isHandled !== true)
       this.#unwritten.set(key, { ...row, isHandled: true });
+  }
+
+  /** A step that may answer a failure leaves a mark, because it can act and never get a row. */
+  noteStart(name: string): void {
+    const store = this.#store;
+    if (!this.#hasSeenFailure || store.hasBegun(name)) return;
+    const seenPosition = store.history.seenPositionOf(store.keyOf('steps', name));
+    this.#unwritten.set(store.guardKeyOf('start', name), { atMs: Date.now(), seenPosition });
   }
 
   /** The row is stored only if the handler begins new work. */

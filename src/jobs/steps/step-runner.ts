@@ -115,8 +115,7 @@ export class StepRunner {
       );
     try {
       const result = await (this.#observed === null ? handler() : this.#observed.run(handler));
-      const doubt = this.#guard?.untilCertain();
-      if (doubt) await doubt;
+      if (this.#guard !== null) await this.#untilCertain(this.#guard);
       if (this.#observed !== null) observation.noteReturn(taken.job);
       this.#noteReturn(null);
       return result;
@@ -295,6 +294,14 @@ export class StepRunner {
     // That must not end the process. `onError` has the error already.
     void Promise.allSettled([settled]);
     return settled;
+  }
+
+  /** A timer may have won a race before the first call, and so before the rows were read. */
+  async #untilCertain(guard: RaceGuard): Promise<void> {
+    const { taken, calls } = this.#call;
+    const hasRunBefore = runsOf(taken.job) + calls > 1;
+    if (guard.hasForeign && hasRunBefore && !this.#isClosed) await this.#madeParts().store.loaded;
+    await guard.untilCertain();
   }
 
   #isOwnStep(scope: Scope): boolean {
@@ -494,7 +501,9 @@ export class StepRunner {
     if (isDropped || admission.mustHold(request)) await this.#idle(request, 'held', NEVER_MS);
     store.reserve(key, '');
     admission.noteAttempt(request);
-    if (isFirst) await failures.markHandled();
+    if (!isFirst) return;
+    if (next === 'work' && !request.isNested) failures.noteStart(request.name);
+    await failures.markHandled();
   }
 
   async #deliver({ store, key, what }: Request): Promise<void> {

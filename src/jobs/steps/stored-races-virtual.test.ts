@@ -290,8 +290,8 @@ test('races are stored as in the fixture', async () => {
   await withJob(async ({ clerk, work }) => {
     await (await wait(5_000, work(ofFixture, QUIET)))();
     const { entries } = await clerk.range({ prefix: '' }, { as: 'json' });
-    const rows = entries.filter(({ key }) => !key.includes('/control/'));
-    // The fixture is that of 0.8.0, which has neither `calls` nor `given`.
+    const rows = entries.filter(({ key }) => !/\/control\/|\.guards\//.test(key));
+    // The fixture is that of 0.8.0, which has no guards, and neither `calls` nor `given`.
     const calls = rows.flatMap(({ value }) => Object(value).calls ?? []);
     expect(calls).toEqual(['.waits/paid', '/deadline']);
     text = JSON.stringify(Object.fromEntries(rows.map((e) => [e.key, e.value])), common, 2)

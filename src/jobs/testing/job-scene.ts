@@ -23,7 +23,7 @@ export interface Scene {
     of?: Queue,
   ) => () => Promise<void>;
   /** The result or the error of a job, by default of `a`. */
-  readonly end: (id?: string) => Promise<unknown>;
+  readonly end: (id?: string, withinMs?: number) => Promise<unknown>;
 }
 
 /** Returns a function that gives the present test's process warnings, one on each line. */
@@ -49,8 +49,8 @@ export function withQueue(body: (scene: Scene) => Promise<void>): Promise<void> 
       stops.push(stop);
       return stop;
     };
-    const end = (id = 'a') =>
-      jobs.result(id, { signal: AbortSignal.timeout(60_000) }).catch(String);
+    const end = (id = 'a', withinMs = 60_000) =>
+      jobs.result(id, { signal: AbortSignal.timeout(withinMs) }).catch(String);
     await body({ clerk, jobs, work, end });
     for (const stop of stops) await stop();
   });
