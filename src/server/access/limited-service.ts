@@ -1,4 +1,5 @@
 import {
+  decodeAnswer,
   errorAnswer,
   type KvService,
   type Query,
@@ -27,9 +28,17 @@ export function limitedService(service: KvService, parts: StreamOfUser): KvServi
     return usage.defer(user, { sender: call, isClerk: true, call, bytes, run, refuse, fail });
   };
   const read = (query: Query, reply: Reply): Withdraw | undefined => {
-    if (!waitsForChanges(query)) return service.read(query, reply);
+    const asked = query.query;
+    // A clerk's watch is a repeated query that waits for changes.
+    if (asked.type !== 'changes' || asked.waitMs === 0) return service.read(query, reply);
     const refusal = usage.openWatch(user);
-    if (refusal !== null) return void reply(errorAnswer(refusal));
+    if (refusal !== null) {
+      // A watch frees its place with each answer, and a quiet one may then keep that place for
+      // ever. So the limit forbids only the wait. The refusal makes the clerk pause and ask again.
+      return service.read({ ...query, query: { ...asked, waitMs: 0 } }, (answer) =>
+        reply(hasNoNews(answer) ? errorAnswer(refusal) : answer),
+      );
+    }
     return service.read(query, (answer) => {
       usage.closeWatch(user);
       reply(answer);
@@ -58,7 +67,8 @@ export function limitedService(service: KvService, parts: StreamOfUser): KvServi
   };
 }
 
-/** A clerk's watch is a repeated query. */
-function waitsForChanges({ query }: Query): boolean {
-  return query.type === 'changes' && query.waitMs > 0;
+/** True for a page that has reached the end of the history without an event. */
+function hasNoNews(encoded: Uint8Array): boolean {
+  const answer = decodeAnswer(encoded);
+  return answer.type === 'changes' && answer.events.length === 0 && answer.next > answer.revision;
 }

@@ -1,3 +1,4 @@
+import { setTimeout } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { AUTHENTICATE_REQUEST, AUTHENTICATE_RESPONSE } from '../../api/etcd/auth.ts';
 import {
@@ -25,7 +26,7 @@ const AUTHENTICATE = {
   response: AUTHENTICATE_RESPONSE,
 };
 const EVERYTHING = { key: new Uint8Array(1), rangeEnd: new Uint8Array(1) };
-const USERS = ['calm', 'busy', 'watcher', 'connected', 'root'];
+const USERS = ['calm', 'busy', 'watcher', 'crowded', 'connected', 'root'];
 
 let server: Server;
 let caller: Caller;
@@ -172,6 +173,38 @@ test('a watch above the limit is refused, and those that are open go on', async 
   stream.cancel();
   await stream.ended;
 });
+
+test("a clerk's watch above the limit gets its changes, but takes no place", async () => {
+  await limitUser(root, 'crowded', { watches: 1 });
+  const opened = vi.spyOn(UserUsage.prototype, 'openWatch');
+  onTestFinished(() => opened.mockRestore());
+  const connect = (user: string) =>
+    Clerk.connect({ endpoints: server.clientUrls, auth: { user, password: PASSWORD } });
+  await using clerk = await connect('crowded');
+  await using writer = await connect('calm');
+  await using watch = await clerk.watch('crowded');
+  await writer.put('crowded', 'first');
+  await watch.next();
+  // Another client takes the only place between two polls, and keeps it.
+  const rival = caller.stream(call.WATCH, as('crowded'));
+  onTestFinished(() => rival.cancel());
+  rival.send({ create_request: { key: Buffer.from('quiet') } });
+  expect(await rival.next()).toMatchObject({ created: true, canceled: false });
+  // The next change lies several pages of the history ahead.
+  await Promise.all(Array.from({ length: 1_500 }, () => writer.put('other', '')));
+  await writer.put('crowded', 'second');
+  expect((await watch.next()).value?.events).toMatchObject([{ entry: { value: 'second' } }]);
+
+  opened.mockClear();
+  const third = watch.next();
+  await expect.poll(() => opened.mock.calls.length).toBeGreaterThan(2);
+  expect(opened).not.toHaveReturnedWith(null);
+  // An empty answer would make the clerk ask again without a pause.
+  await setTimeout(500);
+  expect(opened.mock.calls.length).toBeLessThan(60);
+  await writer.put('crowded', 'third');
+  expect((await third).value?.events).toMatchObject([{ entry: { value: 'third' } }]);
+}, 20_000);
 
 test('a connection above the limit is refused until another one closes', async () => {
   await limitUser(root, 'connected', { connections: 1 });
