@@ -61,7 +61,7 @@ import {
   suspend,
 } from '../transitions/moves.ts';
 import { waitReasonOf } from '../transitions/wait-reason.ts';
-import { findCleanUp, riskOfCleanUp } from './clean-up.ts';
+import { findCleanUp, nameRights, riskOfCleanUp } from './clean-up.ts';
 import { readIdleMark } from './idle-jobs.ts';
 import { changePages, countChanges } from './pages.ts';
 import { type LeftJobs, noLeftJobs, type RetryChoice, RetryPlan } from './retry-plan.ts';
@@ -329,7 +329,7 @@ async function commitRetry(
 ): Promise<boolean | Refusal> {
   for (let [plan, retries] = [first, 0]; plan !== null; retries++) {
     if (!('move' in plan)) return plan;
-    if (await queue.commit(plan.move)) return true;
+    if (await queue.commit(plan.move).catch(nameRights(queue, plan.failure))) return true;
     const { id, cleanUp, failedMs } = plan.failure;
     if (!cleanUp) break;
     if (retries === RETRIES_MAX) {
@@ -430,7 +430,7 @@ async function planRetry(
   const plan = new RetryPlan(failure, rows);
   const key = await takeKeyBack(queue, failure);
   // It precedes the refusals, so that its fence fails if the job begins after their look.
-  const removal = await removeCleanUp(queue, failure);
+  const removal = await removeCleanUp(queue, failure).catch(nameRights(queue, failure));
   const own = refusalOf(plan, options);
   const other = options.force === true ? null : await refusalByOthers(queue, failure, key);
   // The operator must know both risks before she forces the retry.

@@ -1,3 +1,5 @@
+import { KvError } from '../../api/index.ts';
+import { hasCode } from '../../work/index.ts';
 import { runsOf, type StoredFailure } from '../format/index.ts';
 import { type Access, findJob, stateOf } from '../records/lookup.ts';
 import { readSettings } from '../records/settings.ts';
@@ -31,4 +33,16 @@ export async function riskOfCleanUp(queue: Access, failure: StoredFailure): Prom
   const job = queue.keys.sibling(cleanUp.queue).whatJob(cleanUp.id);
   const said = `may have been undone by its failureQueue (${job})`;
   return `${said}: check what that job does, then retry with force, or discard the failed job`;
+}
+
+/** For the `catch` of a retry's request, because a member's denial names no key. */
+export function nameRights({ keys }: Access, { id, cleanUp }: StoredFailure) {
+  return (cause: unknown): never => {
+    if (!cleanUp || !hasCode(cause, 'PERMISSION_DENIED')) throw cause;
+    const said = `retry also removes a job from the failureQueue ${JSON.stringify(cleanUp.queue)}`;
+    const prefixes = [keys, keys.sibling(cleanUp.queue)].map(({ root }) => JSON.stringify(root));
+    const advice = `grant the right to read and write the prefixes ${prefixes.join(' and ')}`;
+    const text = `${keys.whatJob(id)}: permission denied; ${said}, so ${advice}`;
+    throw new KvError('PERMISSION_DENIED', text, { cause });
+  };
 }

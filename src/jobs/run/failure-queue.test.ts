@@ -56,6 +56,18 @@ test('a worker must be allowed to write its failureQueue, and a follower to read
   expect((await watch.next()).value?.changes).toMatchObject([{ status: { state: 'failed' } }]);
   expect(await (await queueOf('root', 'failures')).counts()).toMatchObject({ ready: 1 });
 
+  // A retry reads and removes that job. Its error names the queue whose right is missing.
+  const denial = {
+    code: 'PERMISSION_DENIED',
+    message: expect.stringMatching(/job "a".*failureQueue "failures".*"queue\/failures\/"/),
+  };
+  await expect(jobs.retry('a')).rejects.toMatchObject(denial);
+  await expect(jobs.retryAll()).rejects.toMatchObject(denial);
+  await expect(seen.retry('a')).rejects.toThrow(/^(?!.*failureQueue).*permission denied/);
+  await changeAccess({ endpoints, auth: ROOT }, grant('web', 'read', 'queue/failures'));
+  await changeAccess({ endpoints, auth: ROOT }, grant('web', 'readWrite', 'queue/q'));
+  await expect(seen.retry('a')).rejects.toMatchObject(denial);
+
   // If the right is revoked later, the job stays pending for another worker.
   const ended = expect(working).rejects.toMatchObject(refusal('failures'));
   const revoke = { type: 'revokePermission', role: 'app', ...below('queue/failures') } as const;
