@@ -66,8 +66,8 @@ describe('a command', () => {
     );
     expect(await says(['range', 'basic/', '--prefix', '--count-only'])).toBe('2\n');
     const counted = await at(['range', 'basic/', '--prefix', '--count-only', '--limit', '1'], '');
-    expect(counted.stdout.toString()).toBe('2\n');
-    expect(counted.stderr).toMatch(/^warning: --count-only [^\n]* ignores --limit;[^\n]*\n$/);
+    expect(counted.stdout.toString()).toBe('');
+    expect(counted.stderr).toMatch(/--count-only counts all keys [^\n]*: remove --limit, or/);
     expect((await at(['del', 'basic/', '--prefix'], '')).stdout.toString()).toBe('2\n');
     expect(await says(['del', 'basic/a'])).toBe('0\n');
   });

@@ -104,7 +104,7 @@ export async function range(
     throw usageError('--keys-only and --print-value-only exclude each other');
   }
   const chosen = wantedOf(flags);
-  warnOfIgnoredInCount(flags, host);
+  refuseIgnoredInCount(flags);
   const revision = await pastRevision(flags, host);
   const wanted = revision === null ? chosen : { ...chosen, revision };
   return read(flags, host, async (clerk, options) => {
@@ -122,7 +122,7 @@ export async function range(
   });
 }
 
-function warnOfIgnoredInCount(flags: RangeFlags, host: Host): void {
+function refuseIgnoredInCount(flags: RangeFlags): void {
   if (flags.countOnly !== true) return;
   const ignored = Object.entries({
     '--limit': flags.limit,
@@ -134,8 +134,8 @@ function warnOfIgnoredInCount(flags: RangeFlags, host: Host): void {
     '--max-create-rev': flags.maxCreateRev,
   }).flatMap(([flag, value]) => (value === undefined ? [] : [flag]));
   if (ignored.length === 0) return;
-  const said = `--count-only counts all keys of the range, and ignores ${ignored.join(', ')}`;
-  host.err(`warning: ${said}; to list the chosen keys, give --keys-only in its place`);
+  const advice = `remove ${ignored.join(', ')}, or list the chosen keys with --keys-only`;
+  throw usageError(`--count-only counts all keys of the range: ${advice}`);
 }
 
 /** The range options from the flags. */
