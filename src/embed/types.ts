@@ -48,7 +48,7 @@ export interface CheckMachineOptions {
 export interface StartReplicaOptions<M extends Machine = Machine> {
   /**
    * This member's own directory, which is created if it is missing. A relative path starts at the
-   * working directory, and a leading `~` warns. With `{ memory: true }`, each restart is like a
+   * working directory, and a leading `~` fails. With `{ memory: true }`, each restart is like a
    * lost directory.
    */
   readonly dataDir: string | { readonly memory: true };
