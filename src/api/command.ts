@@ -121,7 +121,9 @@ export interface Compare {
     | { readonly target: 'value'; readonly value: Uint8Array }
     | { readonly target: 'lease'; readonly value: bigint }
     /** No key was put or deleted after this revision. False if it is compacted. Only `equal`. */
-    | { readonly target: 'unchangedSince'; readonly value: number };
+    | { readonly target: 'unchangedSince'; readonly value: number }
+    /** The revision of this job, or 0 without one. The range is the prefix of its queue. */
+    | { readonly target: 'job'; readonly value: number; readonly id: Uint8Array };
 }
 
 /** If all compares hold then `success`, else `failure`; all in one revision. */

@@ -129,6 +129,18 @@ export {
   stepsOf,
   within,
 } from './operations.ts';
+export { MOVES, READ_JOBS } from './queues/defaults.ts';
+export {
+  checkpointsOf,
+  decodeJournal,
+  JOB_CHANGES,
+  type JournalLine,
+  journalKeyOf,
+  rangeOfReadJobs,
+} from './queues/journal.ts';
+export { JOB_LIMITS } from './queues/limits.ts';
+export * from './queues/moves.ts';
+export { STOPPING_BYTE } from './queues/validate.ts';
 export {
   decodeQuotaChange,
   decodeQuotas,

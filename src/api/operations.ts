@@ -9,7 +9,9 @@ import type {
   TxnOperation,
   TxnOperationResult,
 } from './command.ts';
-import { type KeyRange, withPrefix } from './key-range.ts';
+import { type KeyRange, prefixRange, withPrefix } from './key-range.ts';
+import { rangeOfReadJobs } from './queues/journal.ts';
+import { bytesOfJobs, validateJobs, validateReadJobs } from './queues/validate.ts';
 import { movedRange, validateMove } from './steps.ts';
 import {
   type CheckedLimits,
@@ -28,12 +30,13 @@ import {
  */
 
 /**
- * Keys that a step touches. A step that `fills` a range may create any key in it. `isRead`: the
+ * Keys that a step touches. A step that `fills` a range may create any key in it. One that `manages`
+ * a range may share it with other steps, and checks their writes when it runs. `isRead`: the
  * answer tells of the keys even if it holds none of their values, by a count or a sum.
  */
 export type KeyUse = { readonly isRead: boolean } & (
   | { readonly effect: 'sets'; readonly key: Uint8Array }
-  | { readonly effect: 'none' | 'deletes' | 'fills'; readonly range: KeyRange }
+  | { readonly effect: 'none' | 'deletes' | 'fills' | 'manages'; readonly range: KeyRange }
 );
 
 interface Row<T> {
@@ -125,6 +128,25 @@ const STEPS: {
     ],
     mapValues: (result, change) => ({ ...result, kvs: result.kvs.map(change) }),
   },
+  jobs: {
+    level: 8,
+    data: 'adds',
+    validate: validateJobs,
+    within: rootWithin,
+    bytes: bytesOfJobs,
+    keys: ({ root }) => [{ effect: 'manages', range: prefixRange(root), isRead: true }],
+    mapValues: same,
+  },
+  readJobs: {
+    level: 8,
+    data: 'keeps',
+    validate: validateReadJobs,
+    within: rootWithin,
+    bytes: ({ root, ids, after }) =>
+      ids.reduce((sum, id) => sum + id.length, root.length + after.length),
+    keys: (step) => [{ effect: 'none', range: rangeOfReadJobs(step), isRead: true }],
+    mapValues: same,
+  },
 };
 
 const OPERATIONS: { readonly [Type in Single['type']]: Row<Named<Single, Type>> } = {
@@ -144,6 +166,7 @@ const CONDITIONS: Readonly<Record<Compare['operand']['target'], { readonly level
   modRevision: { level: 1 },
   lease: { level: 1 },
   unchangedSince: { level: 2 },
+  job: { level: 8 },
 };
 
 export const STEP_TYPES = [...Object.keys(STEPS), 'txn'] as readonly TxnOperation['type'][];
@@ -233,6 +256,10 @@ export function rangeWithin<T extends { readonly range: KeyRange }>(
 
 function keyWithin<T extends { readonly key: Uint8Array }>(part: T, prefix: Uint8Array): T {
   return { ...part, key: concatBytes([prefix, part.key]) };
+}
+
+function rootWithin<T extends { readonly root: Uint8Array }>(step: T, prefix: Uint8Array): T {
+  return { ...step, root: concatBytes([prefix, step.root]) };
 }
 
 function same<T>(value: T): T {

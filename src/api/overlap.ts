@@ -44,7 +44,11 @@ function addWrites(step: Exclude<TxnOperation, Txn>, writes: Write[]): void {
   for (const use of stepRowOf(step).keys(step)) {
     if (use.effect === 'sets') {
       writes.push({ from: use.key, to: use.key, isKey: true, isDelete: false, step: 0 });
-    } else if (use.effect !== 'none' && isInside(use.range.from, use.range)) {
+    } else if (
+      use.effect !== 'none' &&
+      use.effect !== 'manages' &&
+      isInside(use.range.from, use.range)
+    ) {
       const { from, to } = use.range;
       writes.push({ from, to, isKey: false, isDelete: use.effect === 'deletes', step: 0 });
     }

@@ -33,6 +33,7 @@ function add(size: OperationSize, step: TxnOperation): void {
 }
 
 export function compareBytesOf({ range, operand }: Compare): number {
+  if (operand.target === 'job') return rangeBytes(range) + operand.id.length;
   return rangeBytes(range) + (operand.target === 'value' ? operand.value.length : 0);
 }
 

@@ -3,6 +3,7 @@ import type { KeyValue, RevisionBounds } from './command.ts';
 import { KvError } from './errors.ts';
 import { type KeyRange, overlaps, prefixRange, withPrefix } from './key-range.ts';
 import { API_LIMITS } from './limits.ts';
+import type { JobsResult, JobsStep, ReadJobs, ReadJobsResult } from './queues/moves.ts';
 import {
   invalid,
   type KeyLimit,
@@ -13,8 +14,8 @@ import {
 
 /* Transaction steps that compute their writes from the state. etcd has none of them. */
 
-export type ComputedStep = Increment | Move;
-export type ComputedResult = IncrementResult | MoveResult;
+export type ComputedStep = Increment | Move | JobsStep | ReadJobs;
+export type ComputedResult = IncrementResult | MoveResult | JobsResult | ReadJobsResult;
 
 /** Adds to a value that is a decimal integer. A missing key counts as 0. */
 export interface Increment {

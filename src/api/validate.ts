@@ -3,6 +3,8 @@ import type { Command, Operation, Query, Txn, TxnOperation } from './command.ts'
 import { API_LIMITS, type RequestLimits } from './limits.ts';
 import { isReadTxn, rowOf, stepRowOf } from './operations.ts';
 import { writesTwice } from './overlap.ts';
+import { JOB_LIMITS } from './queues/limits.ts';
+import { validateJobCondition } from './queues/validate.ts';
 import { compareBytesOf, type OperationSize } from './sizes.ts';
 import {
   type CheckedLimits,
@@ -20,6 +22,7 @@ import {
  */
 
 const TOO_MANY_OPERATIONS = invalid('too many operations in txn request');
+const TOO_MANY_MOVES = invalid(`a transaction has at most ${JOB_LIMITS.movesMax} moves of jobs`);
 const TOO_DEEP = invalid('txn is nested too deep');
 const CHANGES_SOMETHING = invalid('a transaction that changes something is no query');
 const DUPLICATE_KEY = invalid('duplicate key given in txn request');
@@ -94,12 +97,15 @@ export function validateQuery({ query }: Query): Refusal | null {
 
 interface TxnTotals extends OperationSize {
   readonly limits: CheckedLimits;
+  /** Moves of jobs, and ids that it reads. */
+  moves: number;
 }
 
 function* validateTxn(txn: Txn, limits: CheckedLimits): Work<Refusal | null> {
-  const totals: TxnTotals = { limits, compares: 0, success: 0, failure: 0, bytes: 0 };
+  const totals: TxnTotals = { limits, compares: 0, success: 0, failure: 0, bytes: 0, moves: 0 };
   const refusal = validateTxnParts(txn, totals, API_LIMITS.txnDepthMax);
   if (refusal !== null) return refusal;
+  if (totals.moves > JOB_LIMITS.movesMax) return TOO_MANY_MOVES;
   if (totals.bytes > limits.requestBytesMax) return TOO_LARGE;
   return (yield* writesTwice(txn)) ? DUPLICATE_KEY : null;
 }
@@ -118,7 +124,10 @@ function validateTxnParts(txn: Txn, totals: TxnTotals, depthLeft: number): Refus
       return invalid('unchangedSince takes no relation');
     }
     totals.bytes += compareBytesOf(compare);
-    const refusal = validateRange(range, totals.limits);
+    const refusal =
+      operand.target === 'job'
+        ? validateJobCondition(range, operand.id)
+        : validateRange(range, totals.limits);
     if (refusal !== null) return refusal;
   }
   for (const operations of [txn.success, txn.failure]) {
@@ -138,5 +147,7 @@ function validateTxnOperation(
   if (operation.type === 'txn') return validateTxnParts(operation, totals, depthLeft - 1);
   const row = stepRowOf(operation);
   totals.bytes += row.bytes(operation);
+  if (operation.type === 'jobs') totals.moves += operation.moves.length;
+  if (operation.type === 'readJobs') totals.moves += operation.ids.length;
   return row.validate(operation, totals.limits);
 }

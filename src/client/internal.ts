@@ -44,6 +44,7 @@ export { InterruptibleGenerator } from './interruptible-generator.ts';
 export { jsonOf } from './json.ts';
 export { refuseOptions, refuseUnknown } from './option-names.ts';
 export { isSameCluster, type Namespace, type Origin, readerOf } from './origin.ts';
+export { jobCondition, queueResultOf, queueStep } from './queue-steps.ts';
 export { rangeOf, txnOf } from './request.ts';
 export { rangeOutcomeOf } from './result.ts';
 export { COMMITS_UNTIL, IS_UNATTENDED, ON_NO_SPACE } from './retries.ts';

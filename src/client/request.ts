@@ -1,7 +1,6 @@
 import {
   API_LIMITS,
   briefKeyRange,
-  CONDITION_TARGETS,
   type Compare,
   type Delete,
   type Increment,
@@ -14,7 +13,6 @@ import {
   type Range,
   type RangeOrder,
   type RevisionBounds,
-  STEP_TYPES,
   singleKey,
   type Txn,
   type TxnOperation,
@@ -25,6 +23,7 @@ import { expected, expectObject, flagOf } from './arguments.ts';
 import { noteUse } from './condition-uses.ts';
 import { refuseIgnoredInRange } from './ignored-options.ts';
 import { refuseUnknown } from './option-names.ts';
+import { queuePartOf } from './queue-steps.ts';
 import { type Bytes, briefBytesOf, bytesOf, type ValueAs, valueBytes } from './text.ts';
 
 /**
@@ -363,9 +362,19 @@ function optionalInteger(value: number | undefined, what: string, min: number): 
   return value === undefined ? null : integer(value, what, min);
 }
 
+const STEP_TYPES = ['put', 'append', 'delete', 'range', 'increment', 'move', 'txn'] as const;
+const TARGETS = [
+  'value',
+  'version',
+  'createRevision',
+  'modRevision',
+  'lease',
+  'unchangedSince',
+] as const;
+
 /** The field that has the name of a step tells which step it is. */
 const STEPS: {
-  readonly [Type in TxnOperation['type']]: (
+  readonly [Type in (typeof STEP_TYPES)[number]]: (
     step: Extract<Step<unknown>, Record<Type, unknown>>,
     as: ValueAs,
   ) => Extract<TxnOperation, { type: Type }>;
@@ -406,6 +415,8 @@ const STEPS: {
 
 /** @throws KvError INVALID_ARGUMENT */
 export function stepOf(step: Step<unknown>, as: ValueAs): TxnOperation {
+  const ofQueue = queuePartOf(step);
+  if (ofQueue !== undefined) return ofQueue;
   const type = STEP_TYPES.find((each) => each in step);
   if (type !== undefined) return STEPS[type](step as never, as);
   const said = `a step is a ${STEP_TYPES.slice(0, -1).join(', ')} or ${STEP_TYPES.at(-1)}`;
@@ -414,6 +425,8 @@ export function stepOf(step: Step<unknown>, as: ValueAs): TxnOperation {
 
 /** One compare for each operand, so that none is dropped. */
 export function comparesOf(condition: Condition<unknown>, as: ValueAs): Compare[] {
+  const ofQueue = queuePartOf(condition);
+  if (ofQueue !== undefined) return [ofQueue];
   refuseUnknown('txn, condition: ', condition, CONDITION_NAMES);
   noteUse(condition);
   const range = briefRangeOf(condition.key);
@@ -421,7 +434,7 @@ export function comparesOf(condition: Condition<unknown>, as: ValueAs): Compare[
   if (!['equal', 'notEqual', 'greater', 'less'].includes(relation)) {
     throw expected('a condition\'s "is"', 'equal, notEqual, greater or less', relation);
   }
-  const targets = CONDITION_TARGETS.filter((target) => target in condition);
+  const targets = TARGETS.filter((target) => target in condition);
   if (targets.length === 0) {
     const said =
       'a condition needs a value, version, createRevision, modRevision, lease or unchangedSince';
@@ -434,7 +447,7 @@ export function comparesOf(condition: Condition<unknown>, as: ValueAs): Compare[
 
 function operandOf(
   condition: object,
-  target: Compare['operand']['target'],
+  target: (typeof TARGETS)[number],
   as: ValueAs,
 ): Compare['operand'] {
   const given = Reflect.get(condition, target);

@@ -9,6 +9,7 @@ import {
 } from '../api/index.ts';
 import { unreachable } from '../lib/index.ts';
 import { withJson } from './json-ids.ts';
+import { queueOutcome } from './queue-steps.ts';
 import { type Out, outOf, type Value, type ValueAs, valueFrom } from './text.ts';
 
 /** A key with its value and history, as text or bytes. */
@@ -172,6 +173,9 @@ export function stepOutcomeOf<A extends ValueAs>(
       return result;
     case 'move':
       return { type: 'move', revision, entries: result.kvs.map((kv) => entryOf(kv, as)) };
+    case 'jobs':
+    case 'readJobs':
+      return queueOutcome(result);
     case 'range':
       return { type: 'range', ...rangeOutcomeOf(result, as) };
     case 'txn': {

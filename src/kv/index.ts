@@ -8,6 +8,7 @@
  *   operations/        transactions and lease commands; a costly one runs on a draft
  *   mvcc.ts            revisions, versions, history
  *   leases.ts          leases and their attached keys; expiry by log time
+ *   queues/            the moves of jobs, which are steps of transactions
  *   deadlines.ts       finds the next lease or session to expire
  *   state-time.ts      the effect of log time and terms on leases and sessions
  *   changes.ts         the history as a watch reads it
@@ -42,6 +43,7 @@ export {
   NEW_CLUSTER,
 } from './cluster.ts';
 export { type ImportTotals, StateImport } from './import.ts';
+export { nextMarkMs } from './leases.ts';
 export { FIRST_LEVEL, FIRST_LEVEL_OF, LEVEL_MAX, LEVEL_MIN } from './levels.ts';
 export { KV_LIMITS, type KvLimits, type PauseLimits } from './limits.ts';
 export {

@@ -101,12 +101,15 @@ export class Leases {
     const [heapMs, indexedMs] = [this.#leases.nextMs, this.#firstIndexed?.deadlineMs ?? null];
     const nextMs = heapMs === null ? indexedMs : Math.min(heapMs, indexedMs ?? heapMs);
     if (nextMs === null || this.#fixedCount === 0) return nextMs;
-    const { marksPerLife, pauseMsMin, pauseMsMax } = TIME_MARK_LIMITS;
-    const pauseMs = Math.min(Math.max((nextMs - logTimeMs) / marksPerLife, pauseMsMin), pauseMsMax);
-    return Math.min(nextMs, logTimeMs + Math.ceil(pauseMs));
+    return nextMarkMs(logTimeMs, nextMs);
   }
 
   // ── time ─────────────────────────────────────────────────────────────────────────────────────
+
+  /** The log time of the last entry. */
+  get nowMs(): number {
+    return this.#time.logTimeMs;
+  }
 
   /** Call before each batch's commands, after advancing the time. */
   startBatch(): void {
@@ -183,6 +186,10 @@ export class Leases {
     const was = this.#find(id);
     this.#set(id, { ttlMs: was.ttlMs, renewedMs: this.#time.logTimeMs, ...RENEWED }, was);
     return was.ttlMs;
+  }
+
+  lives(id: bigint): boolean {
+    return this.#living(id) !== null;
   }
 
   /** @throws KvError LEASE_NOT_FOUND. */
@@ -305,6 +312,14 @@ export class Leases {
       yield attachedKeyOf(key).slice();
     }
   }
+}
+
+/** The log time of the next entry that a fixed deadline needs. See `Leases.nextEntryMs`. */
+export function nextMarkMs(logTimeMs: number, deadlineMs: number): number {
+  const { marksPerLife, pauseMsMin, pauseMsMax } = TIME_MARK_LIMITS;
+  const shareMs = (deadlineMs - logTimeMs) / marksPerLife;
+  const pauseMs = Math.min(Math.max(shareMs, pauseMsMin), pauseMsMax);
+  return Math.min(deadlineMs, logTimeMs + Math.ceil(pauseMs));
 }
 
 /** A row of `leases`. */

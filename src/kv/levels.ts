@@ -67,6 +67,8 @@ export const FIRST_LEVEL_OF = {
   valueHashes: 8,
   /** A random name of a session is not among the ended names. */
   randomNames: 8,
+  /** The end of a lease returns the jobs that it has taken. */
+  queues: 8,
 };
 
 /** Whether each rule is in force. */

@@ -106,6 +106,10 @@ export class Mvcc {
     return this.#tables;
   }
 
+  get leases(): Pick<Leases, 'nowMs' | 'lives'> {
+    return this.#leases;
+  }
+
   get tally(): OperationTally {
     return this.#tables.tally;
   }
@@ -428,6 +432,11 @@ export class Mvcc {
   spend(kv: KeyValue): KeyValue {
     this.#room.spendPair(kv);
     return kv;
+  }
+
+  /** The same for any other item. */
+  spendBytes(bytes: number): void {
+    this.#room.spend(bytes);
   }
 
   // ── changing ─────────────────────────────────────────────────────────────────────────────────

@@ -63,6 +63,7 @@ import {
   writeCounters,
   writePositionRow,
 } from './position.ts';
+import { dueQueues, firstQueueTimes, type QueueTimes } from './queues/directory.ts';
 import { keepReceipt } from './receipt.ts';
 import { decodedCall, decodedCommand, errorOf, NOT_A_COMMAND, refuse } from './refusals.ts';
 import { hashText } from './row-hash.ts';
@@ -257,6 +258,16 @@ export class KvStateMachine {
   /** Bytes of those parts. */
   get stagedBytes(): number {
     return this.#staged.bytes;
+  }
+
+  /** The times at which the first queue needs a tick; null if none will. */
+  get queueTimes(): QueueTimes | null {
+    return firstQueueTimes(this.#tables);
+  }
+
+  /** The roots of the first queues that need a tick at these times. */
+  dueQueues(now: QueueTimes, limit: number): Uint8Array[] {
+    return dueQueues(this.#tables, now, limit);
   }
 
   /** See `Sessions.keptBytes`. */

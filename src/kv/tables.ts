@@ -30,6 +30,8 @@ export const HASHED_TABLES = {
   counters: 7,
   leases: 8,
   leaseKeys: 9,
+  jobs: 10,
+  queues: 11,
 } as const;
 
 export type TableName = keyof typeof HASHED_TABLES;
@@ -71,6 +73,9 @@ export const WINDOW_KEY = Uint8Array.of(0x24);
 export const LEASE_END_PREFIX = 0x25;
 /** The key of the revisions that restores have skipped. */
 export const GAPS_KEY = Uint8Array.of(0x26);
+/** The keys of the last queue's number, and of the earliest times of all queues. */
+export const QUEUES_KEY = Uint8Array.of(0x27);
+export const QUEUE_TIMES_KEY = Uint8Array.of(0x28);
 
 /**
  * This member's own rows, which are not hashed. `applied` holds the last applied entry and the
@@ -147,7 +152,7 @@ export class Tables {
 
   /** `was`: the old row; null for an insert. */
   put(table: TableName, key: Uint8Array, row: Uint8Array, was: Uint8Array | null): void {
-    this.#journal?.push({ table, key: briefKey(key), was: was?.slice() ?? null });
+    this.#journal?.push({ table, key: briefKey(key), was: was && briefKey(was) });
     this.effort.addRow(key.length + row.length);
     if (table === 'history') this.#historyBytes += row.length;
     if (was === null && table === 'keys') this.#keyChanged(key, row, 1);
@@ -158,7 +163,7 @@ export class Tables {
   }
 
   remove(table: TableName, key: Uint8Array, was: Uint8Array): void {
-    this.#journal?.push({ table, key: briefKey(key), was: was.slice() });
+    this.#journal?.push({ table, key: briefKey(key), was: briefKey(was) });
     this.effort.addRow(key.length + was.length);
     if (table === 'keys') this.#keyChanged(key, was, -1);
     if (isShared(was)) this.#hashLater(table, key, was, -1);

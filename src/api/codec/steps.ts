@@ -1,6 +1,7 @@
 import { bytes, list } from '../../lib/index.ts';
 import type { ComputedResult, ComputedStep, Increment } from '../steps.ts';
 import { KEY_VALUE } from './key-value.ts';
+import { JOBS, JOBS_RESULT, READ_JOBS, READ_JOBS_RESULT } from './queues.ts';
 import {
   addedUint,
   type Cases,
@@ -31,12 +32,16 @@ export const COMPUTED_STEPS: Cases<ComputedStep> = {
       ranged('move', { stripBytes: uint(3), to: bytes(4), limit: uint(5), lease: fixed64(6) }),
     ),
   ],
+  jobs: [8, JOBS],
+  readJobs: [9, READ_JOBS],
 };
 
 /** Fields of both TxnOperationResult and Answer. Those below 18 are in answer.ts. */
 export const COMPUTED_RESULTS: Cases<ComputedResult> = {
   increment: [18, tagged('increment', { revision: uint(1), value: signed(2) })],
   move: [19, tagged('move', { revision: uint(1), kvs: list(inner(2, KEY_VALUE)) })],
+  jobs: [20, JOBS_RESULT],
+  readJobs: [21, READ_JOBS_RESULT],
 };
 
 /** Lease 0 on the wire is an absent lease. */

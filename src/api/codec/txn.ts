@@ -9,6 +9,7 @@ import type { Compare, Txn, TxnOperation } from '../command.ts';
 import { briefKeyRange } from '../key-range.ts';
 import { API_LIMITS, type RequestLimits } from '../limits.ts';
 import { APPEND, DELETE, PUT, RANGE } from './operation.ts';
+import { JOB_OPERAND } from './queues.ts';
 import { COMPUTED_STEPS } from './steps.ts';
 import { type Codec, OneOf, writeInner } from './tables.ts';
 import { writeKeyRange } from './writing.ts';
@@ -56,6 +57,9 @@ function writeCompare(writer: ProtoWriter, compare: Compare): void {
     case 'unchangedSince':
       writer.uintAlways(9, operand.value);
       break;
+    case 'job':
+      writeInner(writer, 10, JOB_OPERAND, operand);
+      break;
     default:
       unreachable(operand);
   }
@@ -96,6 +100,9 @@ function readCompare(reader: ProtoReader): Compare {
         break;
       case 9:
         operand = { target: 'unchangedSince', value: reader.uint() };
+        break;
+      case 10:
+        operand = { target: 'job', ...reader.message((fields) => JOB_OPERAND.read(fields)) };
         break;
       default:
         reader.skip();

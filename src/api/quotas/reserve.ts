@@ -1,5 +1,6 @@
 import { utf8String } from '../../lib/index.ts';
 import type { TxnOperation } from '../command.ts';
+import type { JobMove } from '../queues/moves.ts';
 
 /*
  * A queue's workers must go on at a full quota, because finished jobs free space. So a quota has a
@@ -97,11 +98,23 @@ function writesOf(step: TxnOperation): (QueueWrite | null)[] {
       return [parsed('delete', step.range.from, false)];
     case 'move':
       return [parsed('put', step.to, true)];
+    case 'jobs':
+      return step.moves.map((move, at) => writeOfMove(step.root, move, at));
     case 'range':
+    case 'readJobs':
       return [];
     default:
       return [null];
   }
+}
+
+/** The write to a queue's keys that needs the same part of the reserve. */
+function writeOfMove(root: Uint8Array, move: JobMove, at: number): QueueWrite {
+  const put = { write: 'put', key: root, isMove: false } as const;
+  if (move.type === 'add') return { ...put, folder: 'ready', rest: `new-${at}` };
+  if (move.type === 'send') return { ...put, folder: 'id', rest: '' };
+  const isMove = !('status' in move);
+  return { ...put, folder: 'taken', rest: '0'.repeat(15), isMove };
 }
 
 function parsed(write: Write, key: Uint8Array, isMove: boolean): QueueWrite | null {

@@ -1,4 +1,10 @@
-import { type Compare, isSingleKey, type KeyRange, type KeyValue } from '../../api/index.ts';
+import {
+  type Compare,
+  isSingleKey,
+  type KeyRange,
+  type KeyValue,
+  KvError,
+} from '../../api/index.ts';
 import { compareBytes, EMPTY_BYTES } from '../../lib/index.ts';
 import { nullOn } from './errors.ts';
 import { visibleRange } from './keys.ts';
@@ -75,6 +81,8 @@ function orderOf(kv: KeyValue, operand: Compare['operand']): number {
       return Number(BigInt.asIntN(64, kv.lease ?? 0n) - BigInt.asIntN(64, operand.value));
     case 'unchangedSince':
       return Math.max(0, kv.modRevision - operand.value);
+    case 'job':
+      throw new KvError('INVALID_ARGUMENT', 'etcd has no moves of jobs');
     default:
       return kv[operand.target] - operand.value;
   }

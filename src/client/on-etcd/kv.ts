@@ -134,6 +134,7 @@ function rangeRequestOf(range: Range): Draft<kvMessages.RangeRequest> {
 
 function compareOf({ range, relation, operand }: Compare): Draft<kvMessages.CompareMessage> {
   assert(operand.target !== 'unchangedSince', 'etcd has no unchangedSince');
+  assert(operand.target !== 'job', 'etcd has no jobs');
   const common = { ...spanOf(range), result: RELATIONS[relation] };
   switch (operand.target) {
     case 'version':

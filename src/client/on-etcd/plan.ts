@@ -97,6 +97,9 @@ class Planner {
         return await this.#addMove(operation);
       case 'txn':
         return await this.#addTxn(operation);
+      case 'jobs':
+      case 'readJobs':
+        throw new KvError('INVALID_ARGUMENT', 'etcd has no moves of jobs');
       default:
         return unreachable(operation);
     }

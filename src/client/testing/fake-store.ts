@@ -159,7 +159,8 @@ export class FakeStore {
           if (operand.target === 'value') {
             return held !== undefined && compareBytes(held.value, operand.value) === 0;
           }
-          if (operand.target === 'unchangedSince') throw new Error('this needs a MachineWorld');
+          if (operand.target === 'unchangedSince' || operand.target === 'job')
+            throw new Error('this needs a MachineWorld');
           return (held?.[operand.target] ?? 0) === operand.value;
         });
         const steps = succeeded ? operation.success : operation.failure;

@@ -5,7 +5,9 @@ import {
   KvError,
   movedRange,
   type Operation,
+  prefixRange,
   type Query,
+  rangeOfReadJobs,
   singleKey,
   type Txn,
   type TxnOperation,
@@ -155,6 +157,11 @@ export class AccessGuard {
         if (step.lease !== undefined) this.#demandAttached(rights, 'write', step.lease);
         return;
       }
+      case 'jobs':
+        demand(rights, 'read', prefixRange(step.root));
+        return demand(rights, 'write', prefixRange(step.root));
+      case 'readJobs':
+        return demand(rights, 'read', rangeOfReadJobs(step));
       case 'txn':
         return this.#demandTxn(rights, step);
       default:

@@ -6,6 +6,7 @@ import {
   encodeReceipt,
   type Operation,
   type Query,
+  READ_JOBS,
   type TxnOperation,
 } from '../../api/index.ts';
 import { append, compare, del, openSession, put, rangeOf, text, txn } from '../testing/harness.ts';
@@ -37,6 +38,8 @@ const STEPS: Table<TxnOperation> = {
   ],
   increment: [[{ ...increment, lease }, 'read k', 'write k', 'write leased']],
   move: [[{ ...move, lease }, 'read k', 'write k', 'read to', 'write to', 'write leased']],
+  jobs: [[{ type: 'jobs', root: text('k'), moves: [] }, 'read k', 'write k']],
+  readJobs: [[{ ...READ_JOBS, root: text('k') }, 'read k']],
   txn: [[txn([compare('k', 'version', 'equal', 0)], []), 'read k']],
 };
 

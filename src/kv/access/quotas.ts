@@ -12,6 +12,7 @@ import { assert, ByteReader, ByteWriter, compareBytes } from '../../lib/index.ts
 import { levelIn } from '../cluster.ts';
 import { keyLimitAt } from '../levels.ts';
 import type { KvLimits } from '../limits.ts';
+import { bytesOfQueues } from '../queues/directory.ts';
 import { type KeyRow, readKeyRow } from '../rows.ts';
 import { QUOTA_PREFIX, type Tables } from '../tables.ts';
 
@@ -105,6 +106,15 @@ export class Quotas {
     }
   }
 
+  /** The same for the rows of a queue. A new quota has counted those at once. */
+  addToQueue(root: Uint8Array, bytes: number): void {
+    if (bytes === 0) return;
+    for (let quota = this.#innermost(root); quota !== null; quota = quota.parent) {
+      if (quota.addedBytes === 0) this.#touched.push(quota);
+      quota.addedBytes += bytes;
+    }
+  }
+
   /**
    * `txn` is the command, if it may use a reserve.
    * @throws KvError NO_SPACE when the command, as a whole, adds bytes beyond a limit.
@@ -184,8 +194,8 @@ export class Quotas {
     const bytes = this.#all.reduce((sum, each) => sum + each.prefix.length, prefix.length);
     if (bytes > this.#limits.quotaPrefixesBytesMax) return 'tooManyQuotas';
     const own = prefix.slice();
-    const nothing = { usedBytes: 0, addedBytes: 0, parent: null };
-    const quota: Kept = { prefix: own, limitBytes, next: own, ...nothing };
+    const counted = { usedBytes: bytesOfQueues(this.#tables, own), addedBytes: 0, parent: null };
+    const quota: Kept = { prefix: own, limitBytes, next: own, ...counted };
     this.#all.splice(at, 0, quota);
     this.#unsaved.add(quota);
     this.#nest();
@@ -241,10 +251,18 @@ export class Quotas {
 
 /** Only a quota that holds keys of the worker's queues has a reserve. */
 function reserveBytesFor(txn: Txn, { prefix, limitBytes, addedBytes }: Kept): number {
+  if (isUpkeep(txn)) return Number.POSITIVE_INFINITY;
   const command = workerCommandOf(txn);
   if (command === null || !command.keys.some((key) => startsWith(key, prefix))) return 0;
   const leastBytes = Math.min(RESERVE.smallShare * limitBytes, RESERVE.smallBytesMax);
   return command.endFor(addedBytes) * Math.max(RESERVE.share * limitBytes, leastBytes);
+}
+
+/** A refused tick would stop its queue for good. It adds at most a page to the journal. */
+function isUpkeep({ success, failure }: Txn): boolean {
+  const isTick = (step: Txn['success'][number]): boolean =>
+    step.type === 'jobs' && step.moves.every(({ type }) => type === 'tick');
+  return failure.length === 0 && success.every(isTick);
 }
 
 function startsWith(key: Uint8Array, prefix: Uint8Array): boolean {

@@ -13,6 +13,7 @@ import type { CompactionHolds } from '../holds.ts';
 import type { Leases } from '../leases.ts';
 import { rulesAt } from '../levels.ts';
 import type { Mvcc } from '../mvcc.ts';
+import { endWorker } from '../queues/open-queues.ts';
 import { allOrNothing } from './all-or-nothing.ts';
 
 /** A lease ends with its keys and its hold, so they change together. */
@@ -86,7 +87,10 @@ export function fixLeases(
 
 /** Deletes a lease and its keys. Returns the number of keys. */
 export function* endLease(lease: bigint, { leases, holds, mvcc }: LeaseParts): Work<number> {
-  const deleted = yield* allOrNothing(mvcc, (keys) => keys.deleteAttached(lease));
+  const deleted = yield* allOrNothing(mvcc, function* (keys) {
+    if (rulesAt(keys.level).queues) yield* endWorker(keys, lease);
+    return yield* keys.deleteAttached(lease);
+  });
   leases.remove(lease);
   holds.release(lease);
   return deleted;

@@ -14,22 +14,34 @@ import {
 import { briefCopy, briefKey, unreachable, type Work } from '../../lib/index.ts';
 import { keyLimitAt } from '../levels.ts';
 import type { Mvcc } from '../mvcc.ts';
+import type { OpenQueues } from '../queues/open-queues.ts';
 import { readKeyRow } from '../rows.ts';
 import type { RowMeter } from './row-meter.ts';
 
 /* These steps run only inside transactions, which roll back after a refusal. */
 
+/** The parts that all steps of one transaction share. */
+export interface TxnParts {
+  /** Null for a query, which holds up no write, and at older feature levels. */
+  readonly meter: RowMeter | null;
+  readonly queues: () => OpenQueues;
+}
+
 /** @throws KvError if the step is refused. */
 export function* executeComputed(
   mvcc: Mvcc,
   step: ComputedStep,
-  meter: RowMeter | null,
+  { meter, queues }: TxnParts,
 ): Work<ComputedResult> {
   switch (step.type) {
     case 'increment':
       return executeIncrement(mvcc, step);
     case 'move':
       return yield* executeMove(mvcc, step, meter);
+    case 'jobs':
+      return queues().execute(step);
+    case 'readJobs':
+      return queues().read(step);
     default:
       return unreachable(step);
   }

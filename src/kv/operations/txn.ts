@@ -12,10 +12,11 @@ import { compareBytes, unreachable, type Work } from '../../lib/index.ts';
 import { deletionsSince } from '../deletions.ts';
 import { rulesAt } from '../levels.ts';
 import type { Mvcc } from '../mvcc.ts';
+import { OpenQueues } from '../queues/open-queues.ts';
 import { type KeyRow, readChangeId } from '../rows.ts';
 import { ChangeSearch } from './change-search.ts';
 import type { RowMeter } from './row-meter.ts';
-import { executeComputed } from './steps.ts';
+import { executeComputed, type TxnParts } from './steps.ts';
 
 /** The chosen branches of a transaction and all nested ones, decided before any write. */
 interface Plan {
@@ -23,11 +24,15 @@ interface Plan {
   readonly steps: readonly Step[];
 }
 
-/** Null for a query, which holds up no write, and at older feature levels. */
 type Meter = RowMeter | null;
 
 /** If it finds a change, it fails the present condition for the whole list. */
 type Search = ChangeSearch | null;
+
+/** A condition on ordinary keys. */
+interface KeyCompare extends Compare {
+  readonly operand: Exclude<Compare['operand'], { readonly target: 'job' }>;
+}
 
 type Step = Exclude<TxnOperation, Txn> | { readonly type: 'nested'; readonly plan: Plan };
 
@@ -36,9 +41,14 @@ type Step = Exclude<TxnOperation, Txn> | { readonly type: 'nested'; readonly pla
  * @throws KvError if a part is refused. The caller must then roll back the earlier writes.
  */
 export function* executeTxn(mvcc: Mvcc, txn: Txn, meter: Meter = null): Work<TxnResult> {
-  const plan = yield* planTxn(mvcc, txn, meter);
+  const open: { queues?: OpenQueues } = {};
+  const parts = { meter, queues: () => (open.queues ??= new OpenQueues(mvcc)) };
+  const plan = yield* planTxn(mvcc, txn, parts);
   if (operationsOf(plan) > 1) mvcc.tally.txns++;
-  return yield* runPlan(mvcc, plan, meter);
+  const result = yield* runPlan(mvcc, plan, parts);
+  if (open.queues === undefined) return result;
+  yield* open.queues.close();
+  return { ...result, revision: mvcc.visibleRevision };
 }
 
 function operationsOf({ steps }: Plan): number {
@@ -48,29 +58,29 @@ function operationsOf({ steps }: Plan): number {
   );
 }
 
-function* planTxn(mvcc: Mvcc, txn: Txn, meter: Meter): Work<Plan> {
-  const succeeded = yield* holdAll(mvcc, txn.compares, meter);
+function* planTxn(mvcc: Mvcc, txn: Txn, parts: TxnParts): Work<Plan> {
+  const succeeded = yield* holdAll(mvcc, txn.compares, parts);
   const operations = succeeded ? txn.success : txn.failure;
   const steps: Step[] = [];
   for (const operation of operations) {
     if (operation.type !== 'txn') steps.push(operation);
-    else steps.push({ type: 'nested', plan: yield* planTxn(mvcc, operation, meter) });
+    else steps.push({ type: 'nested', plan: yield* planTxn(mvcc, operation, parts) });
   }
   return { succeeded, steps };
 }
 
-function* runPlan(mvcc: Mvcc, plan: Plan, meter: Meter): Work<TxnResult> {
+function* runPlan(mvcc: Mvcc, plan: Plan, parts: TxnParts): Work<TxnResult> {
   const results: TxnOperationResult[] = [];
   for (const step of plan.steps) {
     if (mvcc.shouldPause()) yield;
     const preparation = mvcc.preparationOf(step);
     if (preparation !== null) yield* preparation;
-    results.push(yield* runStep(mvcc, step, meter));
+    results.push(yield* runStep(mvcc, step, parts));
   }
   return { type: 'txn', revision: mvcc.visibleRevision, succeeded: plan.succeeded, results };
 }
 
-function* runStep(mvcc: Mvcc, step: Step, meter: Meter): Work<TxnOperationResult> {
+function* runStep(mvcc: Mvcc, step: Step, parts: TxnParts): Work<TxnOperationResult> {
   switch (step.type) {
     case 'put':
       return mvcc.put(step);
@@ -79,14 +89,14 @@ function* runStep(mvcc: Mvcc, step: Step, meter: Meter): Work<TxnOperationResult
     case 'delete':
       return yield* mvcc.delete(step);
     case 'range': {
-      const result = yield* meter?.range(mvcc, step) ?? mvcc.range(step);
+      const result = yield* parts.meter?.range(mvcc, step) ?? mvcc.range(step);
       // Copy the views, because later operations may change their table.
       return { ...result, kvs: result.kvs.map(ownedKeyValue) };
     }
     case 'nested':
-      return yield* runPlan(mvcc, step.plan, meter);
+      return yield* runPlan(mvcc, step.plan, parts);
     default:
-      return yield* executeComputed(mvcc, step, meter);
+      return yield* executeComputed(mvcc, step, parts);
   }
 }
 
@@ -100,17 +110,24 @@ const MISSING: KeyRow = {
   lease: null,
 };
 
-function* holdAll(mvcc: Mvcc, compares: readonly Compare[], meter: Meter): Work<boolean> {
+function* holdAll(mvcc: Mvcc, compares: readonly Compare[], parts: TxnParts): Work<boolean> {
+  const { meter } = parts;
   let search: ChangeSearch | null = null;
   try {
     for (const compare of compares) {
       if (mvcc.shouldPause()) yield;
-      const { target, value } = compare.operand;
+      const { range, relation, operand } = compare;
+      if (operand.target === 'job') {
+        const revision = parts.queues().revisionOf(range.from, operand.id);
+        if (!fits(revision - operand.value, relation)) return false;
+        continue;
+      }
+      const { target, value } = operand;
       const maySearch =
         target === 'unchangedSince' && meter != null && rulesAt(meter.level).changeSearch;
       if (maySearch) search ??= new ChangeSearch(mvcc.tables, compares, value);
       const own = maySearch && search?.revision === value ? search : null;
-      if (!(yield* holds(mvcc, compare, meter, own))) return false;
+      if (!(yield* holds(mvcc, { range, relation, operand }, meter, own))) return false;
     }
     return true;
   } finally {
@@ -122,7 +139,7 @@ function* holdAll(mvcc: Mvcc, compares: readonly Compare[], meter: Meter): Work<
  * True if the condition holds for every key of the range. An empty range acts as one key whose
  * numbers are all zero, so `createRevision equal 0` tests absence. A value compare then fails.
  */
-function* holds(mvcc: Mvcc, compare: Compare, meter: Meter, search: Search): Work<boolean> {
+function* holds(mvcc: Mvcc, compare: KeyCompare, meter: Meter, search: Search): Work<boolean> {
   const { range, operand } = compare;
   if (
     operand.target === 'unchangedSince' &&
@@ -166,12 +183,20 @@ function* mayHaveLost(
   return false;
 }
 
-function holdsForMissing(mvcc: Mvcc, compare: Compare): boolean {
+function holdsForMissing(mvcc: Mvcc, compare: KeyCompare): boolean {
   return compare.operand.target !== 'value' && holdsFor(mvcc, compare, MISSING, null);
 }
 
-function holdsFor(mvcc: Mvcc, { operand, relation }: Compare, row: KeyRow, meter: Meter): boolean {
-  const order = orderOf(mvcc, operand, row, meter);
+function holdsFor(
+  mvcc: Mvcc,
+  { operand, relation }: KeyCompare,
+  row: KeyRow,
+  meter: Meter,
+): boolean {
+  return fits(orderOf(mvcc, operand, row, meter), relation);
+}
+
+function fits(order: number, relation: Compare['relation']): boolean {
   switch (relation) {
     case 'equal':
       return order === 0;
@@ -187,7 +212,7 @@ function holdsFor(mvcc: Mvcc, { operand, relation }: Compare, row: KeyRow, meter
 }
 
 /** Compares the key with the operand: negative, 0 or positive. Leases compare as int64. */
-function orderOf(mvcc: Mvcc, operand: Compare['operand'], row: KeyRow, meter: Meter): number {
+function orderOf(mvcc: Mvcc, operand: KeyCompare['operand'], row: KeyRow, meter: Meter): number {
   switch (operand.target) {
     case 'value': {
       const value = mvcc.valueOf(row);

@@ -26,8 +26,9 @@ import {
   type TxnOperation,
 } from '../../api/index.ts';
 import { concatBytes, hex, type Prng } from '../../lib/index.ts';
-import { encodeClusterCommand } from '../index.ts';
+import { encodeClusterCommand, FIRST_LEVEL_OF } from '../index.ts';
 import { text } from './harness.ts';
+import { HostileMoves } from './hostile-moves.ts';
 
 const MAX = Number.MAX_SAFE_INTEGER;
 const { leaseTtlMsMax, requestBytesMax, txnDepthMax, txnOperationsMax } = API_LIMITS;
@@ -56,11 +57,13 @@ export class HostileInputs {
   revision = 1;
   readonly #prng: Prng;
   readonly #levelMax: number;
+  readonly #moves: HostileMoves;
 
   /** Only `bytes` may name a level above `levelMax`, by chance. */
   constructor(prng: Prng, levelMax: number) {
     this.#prng = prng;
     this.#levelMax = levelMax;
+    this.#moves = new HostileMoves(prng, () => this.#revision());
   }
 
   /** The bytes of one command of a log entry. */
@@ -181,8 +184,13 @@ export class HostileInputs {
         range: this.#prng.chance(0.7) ? prefixRange(key) : this.#range(),
         stripBytes: this.#flag() ? key.length : this.#number(3),
       }),
+      jobs: () => ({ type: 'jobs', root: key, moves: this.#some(8, () => this.#moves.move()) }),
+      readJobs: () => this.#moves.read(key),
     };
-    return this.#pick(Object.values(steps))();
+    const { jobs, readJobs, ...older } = steps;
+    // Below their level, they would turn most transactions into the same refusal.
+    const hasJobs = this.#prng.chance(this.#levelMax < FIRST_LEVEL_OF.queues ? 0.01 : 0.4);
+    return this.#pick(hasJobs ? [jobs, jobs, readJobs] : Object.values(older))();
   }
 
   #compare(): Compare {
@@ -194,7 +202,9 @@ export class HostileInputs {
       { target: 'lease', value: this.#pick([0n, ...LEASES]) },
     ]);
     const relation = this.#pick(['equal', 'equal', 'notEqual', 'greater', 'less'] as const);
-    return { range: this.#range(), relation, operand };
+    if (this.#prng.chance(0.98)) return { range: this.#range(), relation, operand };
+    const job = { target: 'job', id: this.#key(), value: this.#revision() } as const;
+    return { range: prefixRange(this.#key()), relation, operand: job };
   }
 
   #authCommand(): AuthCommand {

@@ -317,6 +317,7 @@ export class Model {
           const kvs = within(decidedIn, compare.range);
           const { operand, relation } = compare;
           if (operand.target === 'unchangedSince') throw new Error('see steps.test.ts');
+          if (operand.target === 'job') throw new Error('see the tests of queues/');
           if (kvs.length === 0 && operand.target === 'value') return false;
           const missing = { key: '', value: '', createRevision: 0, modRevision: 0, version: 0 };
           return (kvs.length === 0 ? [missing as Kv] : kvs).every((kv) => {

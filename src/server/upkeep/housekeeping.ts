@@ -11,6 +11,7 @@ import { DelayedWrites } from './delayed-writes.ts';
 import { EarlyFlush } from './early-flush.ts';
 import { type Footprint, footprintAdvice, footprintOf } from './footprint.ts';
 import { hasReserve, isOutOfQuota, mustWait } from './plan-space.ts';
+import { QueueTicks } from './queue-ticks.ts';
 import { decoded, needsQuota } from './quota.ts';
 import { reserveEndOf } from './reserve.ts';
 import { Space, type SpaceParts } from './space.ts';
@@ -41,6 +42,7 @@ export class Housekeeping {
   readonly #parts: HousekeepingParts;
   readonly #tasks: Tasks<'step' | 'leases'>;
   readonly #earlyFlush: EarlyFlush;
+  readonly #queueTicks: QueueTicks;
   /** Steps that this member has proposed since the state last had none to do. */
   #steps = 0;
 
@@ -48,6 +50,11 @@ export class Housekeeping {
     this.#parts = parts;
     this.#tasks = new Tasks(parts);
     this.#earlyFlush = new EarlyFlush(parts, parts.state);
+    this.#queueTicks = new QueueTicks({
+      ...parts,
+      machine: () => parts.state.machine,
+      run: (operation, done) => this.#run(operation, done),
+    });
     this.space = new Space({
       ...parts,
       compact: (revision, done) => this.#run({ type: 'compact', revision }, done),
@@ -99,12 +106,14 @@ export class Housekeeping {
   afterApply(): void {
     this.space.look();
     this.#watchLeases();
+    this.#queueTicks.look();
     this.#earlyFlush.afterApply();
     this.#planStep({ mayHurry: false });
   }
 
   close(): void {
     for (const part of [this.#tasks, this.space, this.delayed, this.#earlyFlush]) part.close();
+    this.#queueTicks.close();
   }
 
   /** True if the encoded command may use the quota's reserve now. */

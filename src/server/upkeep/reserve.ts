@@ -4,6 +4,7 @@ import {
   type KeyRange,
   RESERVE_ENDS,
   singleKey,
+  stepRowOf,
   storedBytesOf,
   type TxnOperation,
   workerCommandOf,
@@ -58,8 +59,13 @@ function growthOf(step: TxnOperation, search: Search): number {
       return storedBytesOf(step.key, 0);
     case 'delete':
       return -bytesIn(step.range, search);
+    case 'jobs': {
+      const moves = step.moves.filter((move) => move.type === 'send' || 'body' in move);
+      return moves.length === 0 ? 0 : stepRowOf(step).bytes({ ...step, moves });
+    }
     case 'move':
     case 'range':
+    case 'readJobs':
       return 0;
     default:
       return unreachable(step);

@@ -51,6 +51,9 @@ export function needsOf(operation: Operation | TxnOperation, keysOf: KeysOfLease
         ...writingAll(operation.lease === undefined ? [] : keysOf(operation.lease)),
       ];
     }
+    case 'jobs':
+    case 'readJobs':
+      throw new Error('no actor sends the steps of a queue');
     case 'txn':
       return needsOfTxn(operation, keysOf);
     case 'compact':

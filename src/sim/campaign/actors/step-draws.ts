@@ -34,7 +34,10 @@ export class StepDraws {
   /** The key drawn last. Later reads and nested conditions often look at it. */
   #lastKey = `${STEP_KEYS}a/1`;
 
-  readonly #steps: Record<TxnOperation['type'], (folders: Folders, depth: number) => Step> = {
+  readonly #steps: Record<
+    Exclude<TxnOperation['type'], 'jobs' | 'readJobs'>,
+    (folders: Folders, depth: number) => Step
+  > = {
     put: (folders) => ({
       put: this.key(folders()),
       value: this.#value(),
@@ -58,7 +61,10 @@ export class StepDraws {
     txn: (folders, depth) => ({ txn: this.#txn(() => folders, depth + 1) }),
   };
 
-  readonly #conditions: Record<Compare['operand']['target'], (key: Span) => Condition> = {
+  readonly #conditions: Record<
+    Exclude<Compare['operand']['target'], 'job'>,
+    (key: Span) => Condition
+  > = {
     value: (key) => ({
       key,
       is: this.#stream.pick(RELATIONS),

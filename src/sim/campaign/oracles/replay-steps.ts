@@ -105,6 +105,7 @@ export class ReplaySteps {
       const since = operand.value;
       return since >= keys.compactRevision && keys.changesAfter(range, since).length === 0;
     }
+    if (operand.target === 'job') throw new Error('no actor sends the steps of a queue');
     const found = keys.inside(range).map(keyValueOf);
     if (operand.target === 'value') {
       const orders = found.map(({ value }) => Buffer.compare(value, operand.value));
@@ -138,6 +139,9 @@ export class ReplaySteps {
         return this.#increment(step);
       case 'move':
         return this.#move(step);
+      case 'jobs':
+      case 'readJobs':
+        throw new Error('no actor sends the steps of a queue');
       case 'txn': {
         const succeeded = this.#decisions.get(step) === true;
         const results = (succeeded ? step.success : step.failure).map((inner) => {

@@ -1,0 +1,130 @@
+import { bytes, list, MessageType, member } from '../../lib/index.ts';
+import {
+  JOB_ENDS,
+  JOB_LISTS,
+  JOB_OUTCOMES,
+  JOB_STATES,
+  type JobMove,
+  type JobMoveResult,
+  type JobRecord,
+  type JobStepRow,
+  type JobsResult,
+  type JobsStep,
+  KEEP_HISTORY,
+  type ReadJobs,
+  type ReadJobsResult,
+} from '../queues/moves.ts';
+import { type Codec, choice, fixed64, flag, inner, OneOf, tagged, uint } from './tables.ts';
+
+const JOB_FIELDS = {
+  id: bytes(1),
+  key: bytes(2),
+  priority: uint(3),
+  dueMs: uint(4),
+  group: bytes(5),
+  groupConcurrency: uint(6),
+  deduplication: bytes(7),
+  addedMs: uint(8),
+  keepMs: uint(9),
+  keepHistory: choice(10, KEEP_HISTORY),
+  body: bytes(11),
+  data: bytes(12),
+};
+
+const FENCE = { id: bytes(1), revision: uint(2) };
+const TEXTS = { ...FENCE, status: bytes(3), body: bytes(4) };
+const LIMITS = { concurrency: uint(1), rateJobs: uint(2), ratePerMs: uint(3) };
+
+const ADD = { ...JOB_FIELDS, isAhead: flag(13), replaces: flag(14), delayMsMax: member(uint(15)) };
+
+const REQUEUE = {
+  ...TEXTS,
+  lingerMs: uint(5),
+  priority: uint(6),
+  dueMs: uint(7),
+  awaits: list(bytes(8)),
+  isUnused: flag(9),
+  isForced: flag(10),
+};
+
+const END = {
+  ...TEXTS,
+  lingerMs: uint(5),
+  state: choice(6, JOB_ENDS),
+  keepMs: uint(7),
+  keepsData: flag(8),
+  hasSteps: flag(9),
+};
+
+const SEND = { id: bytes(1), key: bytes(2), name: bytes(3), value: bytes(4), eventsMax: uint(5) };
+const TAKE = { lease: fixed64(1), slots: uint(2), onlyAhead: flag(3), offerMs: uint(4) };
+
+const MOVE = new OneOf<JobMove>('move of a job', {
+  add: [1, tagged('add', ADD)],
+  take: [2, tagged('take', TAKE)],
+  report: [3, tagged('report', TEXTS)],
+  requeue: [4, tagged('requeue', REQUEUE)],
+  end: [5, tagged('end', END)],
+  release: [6, tagged('release', FENCE)],
+  send: [7, tagged('send', SEND)],
+  book: [8, tagged('book', {})],
+  limit: [9, tagged('limit', LIMITS)],
+  pause: [10, tagged('pause', { isPaused: flag(1) })],
+  tick: [11, tagged('tick', { wallMs: uint(1) })],
+});
+
+const STEP_ROW: Codec<JobStepRow> = new MessageType('JobStepRow', {
+  name: bytes(1),
+  modRevision: uint(2),
+  value: bytes(3),
+});
+
+const RECORD: Codec<JobRecord> = new MessageType('JobRecord', {
+  ...JOB_FIELDS,
+  revision: uint(13),
+  status: bytes(14),
+  state: choice(15, JOB_STATES),
+  awaits: list(bytes(16)),
+  lease: fixed64(17),
+  losses: uint(18),
+  steps: list(inner(19, STEP_ROW)),
+  lacksSteps: flag(20),
+});
+
+const MOVE_RESULT: Codec<JobMoveResult> = new MessageType('JobMoveResult', {
+  outcome: choice(1, JOB_OUTCOMES),
+  id: bytes(2),
+  waitMs: uint(3),
+  jobs: list(inner(4, RECORD)),
+});
+
+export const JOBS: Codec<JobsStep> = tagged('jobs', {
+  root: bytes(1),
+  moves: list(inner(2, MOVE)),
+});
+
+export const JOBS_RESULT: Codec<JobsResult> = tagged('jobs', {
+  revision: uint(1),
+  results: list(inner(2, MOVE_RESULT)),
+});
+
+export const READ_JOBS: Codec<ReadJobs> = tagged('readJobs', {
+  root: bytes(1),
+  ids: list(bytes(2)),
+  statusOnly: flag(3),
+  list: choice(4, ['all', ...JOB_LISTS]),
+  limit: uint(5),
+  after: bytes(6),
+  descending: flag(7),
+});
+
+export const READ_JOBS_RESULT: Codec<ReadJobsResult> = tagged('readJobs', {
+  ...LIMITS,
+  jobs: list(inner(4, RECORD)),
+  next: bytes(5),
+  counts: list(uint(6)),
+  isPaused: flag(7),
+  revision: uint(8),
+});
+
+export const JOB_OPERAND = new MessageType('JobRevision', { id: bytes(1), value: uint(2) });

@@ -1,0 +1,65 @@
+import { EMPTY_BYTES as NONE } from '../../lib/index.ts';
+import type { JobMove, ReadJobs } from './moves.ts';
+
+const FENCED = { id: NONE, revision: 0, status: NONE, body: NONE } as const;
+
+/** Each move with the values that an absent field has. A caller spreads one, and gives the rest. */
+export const MOVES: { readonly [Type in JobMove['type']]: Extract<JobMove, { type: Type }> } = {
+  add: {
+    type: 'add',
+    id: NONE,
+    key: NONE,
+    priority: 0,
+    dueMs: 0,
+    group: NONE,
+    groupConcurrency: 0,
+    deduplication: NONE,
+    addedMs: 0,
+    keepMs: 0,
+    keepHistory: 'unset',
+    body: NONE,
+    data: NONE,
+    isAhead: false,
+    replaces: false,
+    delayMsMax: null,
+  },
+  take: { type: 'take', lease: 0n, slots: 0, onlyAhead: false, offerMs: 0 },
+  report: { type: 'report', ...FENCED },
+  requeue: {
+    type: 'requeue',
+    ...FENCED,
+    lingerMs: 0,
+    priority: 0,
+    dueMs: 0,
+    awaits: [],
+    isUnused: false,
+    isForced: false,
+  },
+  end: {
+    type: 'end',
+    ...FENCED,
+    lingerMs: 0,
+    state: 'done',
+    keepMs: 0,
+    keepsData: false,
+    hasSteps: false,
+  },
+  release: { type: 'release', id: NONE, revision: 0 },
+  send: { type: 'send', id: NONE, key: NONE, name: NONE, value: NONE, eventsMax: 0 },
+  book: { type: 'book' },
+  limit: { type: 'limit', concurrency: 0, rateJobs: 0, ratePerMs: 0 },
+  pause: { type: 'pause', isPaused: false },
+  tick: { type: 'tick', wallMs: 0 },
+};
+
+/** The same for a read. */
+export const READ_JOBS: ReadJobs = {
+  type: 'readJobs',
+  root: NONE,
+  ids: [],
+  statusOnly: false,
+  list: 'all',
+  limit: 0,
+  after: NONE,
+  descending: false,
+};

@@ -1,0 +1,24 @@
+/** The bounds of the queue's steps. The state machine applies them, so a change needs a level. */
+export const JOB_LIMITS = {
+  /** Moves and read ids of one transaction, in all its branches. */
+  movesMax: 1_000,
+  /** Bytes of an id, a key, a group, a deduplication key, or the name of an event. */
+  nameBytesMax: 4_096,
+  /** A root leaves room for an id, a key and a name in one ordinary key. */
+  rootBytesMax: 48 * 1024,
+  priorityMax: 9_999_999,
+  /** Any time or duration in milliseconds. It includes the year 9999. */
+  timeMsMax: 2 ** 48 - 2 ** 44,
+  /** Names of events that one job awaits. */
+  awaitsMax: 32,
+  /** Jobs of one take, of one page, and of one tick. */
+  jobsMax: 1_000,
+  /** The same for all those of one transaction. */
+  jobsPerTxnMax: 4_000,
+  /** A take, a page or a tick ends with the job that reaches so many bytes. */
+  pageBytes: 1024 * 1024,
+  /** The keys of steps that the takes of one transaction bring. They also have `pageBytes`. */
+  stepRowsMax: 1_000,
+  /** The changes of one transaction in one queue. */
+  journalBytesMax: 4 * 1024 * 1024,
+} as const;

@@ -1,0 +1,279 @@
+/*
+ * The queue's steps of a transaction, and their results. `kv/queues` executes them, and
+ * docs/internals/QUEUE-MOVES.md has their rules. A queue is named by its prefix, the *root*.
+ *
+ * The state machine does not look into a job's `status`, `body` or `data`. Attempts, backoff, cron
+ * and steps are the worker's policy.
+ */
+
+/** Runs moves on one queue, in order. A move that does not apply leaves the others alone. */
+export interface JobsStep {
+  readonly type: 'jobs';
+  readonly root: Uint8Array;
+  readonly moves: readonly JobMove[];
+}
+
+export interface JobsResult {
+  readonly type: 'jobs';
+  /** The revision before this step's changes, which the transaction makes at its end. */
+  readonly revision: number;
+  /** One for each move. */
+  readonly results: readonly JobMoveResult[];
+}
+
+export type JobMove =
+  | AddJob
+  | TakeJobs
+  | ReportJob
+  | RequeueJob
+  | EndJob
+  | ReleaseJob
+  | SendEvent
+  | BookStart
+  | LimitQueue
+  | PauseQueue
+  | TickQueue;
+
+/** The fields of a job that its producer chooses. */
+interface JobFields {
+  /** It has no `/`, and does not begin with the byte 255. */
+  readonly id: Uint8Array;
+  /** Differs for all jobs that ever have this id. It names the job's steps. */
+  readonly key: Uint8Array;
+  /** From 1, which starts first. 0 starts last. */
+  readonly priority: number;
+  /** The wall time at which the job may start; 0 for now. */
+  readonly dueMs: number;
+  /** Empty for none. */
+  readonly group: Uint8Array;
+  /** 0: the group runs its jobs one at a time, in order, also across their delays. */
+  readonly groupConcurrency: number;
+  /** Empty for none. */
+  readonly deduplication: Uint8Array;
+  /** The producer's wall time. */
+  readonly addedMs: number;
+  /** The producer's wishes, which only a worker reads. 0 and `unset` stand for none. */
+  readonly keepMs: number;
+  readonly keepHistory: (typeof KEEP_HISTORY)[number];
+  /** The worker's record of the job. */
+  readonly body: Uint8Array;
+  readonly data: Uint8Array;
+}
+
+export const KEEP_HISTORY = ['unset', 'no', 'yes'] as const;
+
+/** Outcomes: `ok`; `exists`; `kept`, `replaced` or `otherGroup`, with the id of the pending job. */
+export interface AddJob extends JobFields {
+  readonly type: 'add';
+  /** The job stands in the lane of begun work, as a child does. */
+  readonly isAhead: boolean;
+  /** The pending job with this deduplication key gets these data, or a successor if it has begun. */
+  readonly replaces: boolean;
+  /** A replaced job is due at most so long after its `addedMs`. Null for no limit. */
+  readonly delayMsMax: number | null;
+}
+
+/** Outcomes: `ok`, perhaps without a job; `paused`; `limited`; `leaseEnded`. */
+export interface TakeJobs {
+  readonly type: 'take';
+  /** It stands for the worker. The jobs return to the queue when it ends. */
+  readonly lease: bigint;
+  readonly slots: number;
+  /** Takes only from the lane of begun work. */
+  readonly onlyAhead: boolean;
+  /** Above 0, the jobs are an *offer*. Each returns after this time, unless its worker reports. */
+  readonly offerMs: number;
+}
+
+/** Names a job as its sender knows it. If the job has moved since, the outcome is `stale`. */
+interface JobFence {
+  readonly id: Uint8Array;
+  /** The revision of the job's last move. For a running job, that is its take. */
+  readonly revision: number;
+}
+
+/** An empty field keeps the job's present one. */
+interface JobTexts {
+  /** Followers of the job may read it. */
+  readonly status: Uint8Array;
+  readonly body: Uint8Array;
+}
+
+/** Stores news of a running job, and accepts its offer. The job keeps its revision. */
+export interface ReportJob extends JobFence, JobTexts {
+  readonly type: 'report';
+}
+
+/** For a job that runs until this move. */
+interface Lingering {
+  /** Its handler may go on. It counts for all limits for so long, or until its `release`. */
+  readonly lingerMs: number;
+}
+
+/** Puts a pending or failed job into the queue. Further outcome: `outdated`. */
+export interface RequeueJob extends JobFence, JobTexts, Lingering {
+  readonly type: 'requeue';
+  readonly priority: number;
+  readonly dueMs: number;
+  /** The events that end its delay. An empty name stands for all. */
+  readonly awaits: readonly Uint8Array[];
+  /** Its handler was not called, so its take costs no rate. */
+  readonly isUnused: boolean;
+  /** A failed job returns although a newer one with its deduplication key has followed. */
+  readonly isForced: boolean;
+}
+
+/** Ends a job. A done or failed one can only be `removed`. */
+export interface EndJob extends JobFence, JobTexts, Lingering {
+  readonly type: 'end';
+  readonly state: (typeof JOB_ENDS)[number];
+  /** A done job stays for so much log time, and at most 1/64 more. */
+  readonly keepMs: number;
+  /** A done job keeps its body and its data. */
+  readonly keepsData: boolean;
+  /** This run may have stored steps. The queue knows that of earlier runs, and of events. */
+  readonly hasSteps: boolean;
+}
+
+export const JOB_ENDS = ['done', 'failed', 'removed'] as const;
+
+/** The lingering handler of that take has ended. */
+export interface ReleaseJob extends JobFence {
+  readonly type: 'release';
+}
+
+/** Outcomes: `ok`; `duplicate`; `done`; `unknown`; `tooMany`. */
+export interface SendEvent {
+  readonly type: 'send';
+  readonly id: Uint8Array;
+  /** Unless it is empty, a job with another key is `unknown`. */
+  readonly key: Uint8Array;
+  readonly name: Uint8Array;
+  /** It becomes an ordinary key among the job's steps. Without it, the move only wakes the job. */
+  readonly value: Uint8Array;
+  /** The event counts towards this limit of its job; 0 if it does not count. */
+  readonly eventsMax: number;
+}
+
+/** Counts a start against the rate, such as the retry of a step. Outcomes: `ok`; `limited`. */
+export interface BookStart {
+  readonly type: 'book';
+}
+
+/** The limits of all workers together. 0 stands for none. */
+export interface QueueLimits {
+  readonly concurrency: number;
+  /** At most so many starts in any `ratePerMs` of log time. */
+  readonly rateJobs: number;
+  readonly ratePerMs: number;
+}
+
+export interface LimitQueue extends QueueLimits {
+  readonly type: 'limit';
+}
+
+/** Outcomes: `ok`; `stale` if nothing changes. */
+export interface PauseQueue {
+  readonly type: 'pause';
+  readonly isPaused: boolean;
+}
+
+/** Does a bounded part of the upkeep. The leader sends it whenever some is due. */
+export interface TickQueue {
+  readonly type: 'tick';
+  /** Jobs that are due up to this wall time stop being delayed. */
+  readonly wallMs: number;
+}
+
+export const JOB_OUTCOMES = [
+  'ok',
+  'stale',
+  'exists',
+  'kept',
+  'replaced',
+  'otherGroup',
+  'outdated',
+  'paused',
+  'limited',
+  'leaseEnded',
+  'duplicate',
+  'done',
+  'unknown',
+  'tooMany',
+] as const;
+
+export interface JobMoveResult {
+  readonly outcome: (typeof JOB_OUTCOMES)[number];
+  /** The pending job that an `add` has met. */
+  readonly id: Uint8Array;
+  /** With `limited` by the rate: the log time until the next start. */
+  readonly waitMs: number;
+  /** The jobs of a take. */
+  readonly jobs: readonly JobRecord[];
+}
+
+/** A `stopping` job is the lingering handler of a job that has moved on. */
+export const JOB_STATES = [
+  'ready',
+  'waiting',
+  'delayed',
+  'running',
+  'stopping',
+  'done',
+  'failed',
+] as const;
+
+export type JobRecordState = (typeof JOB_STATES)[number];
+
+/** A job as it is stored. */
+export interface JobRecord extends JobFields, JobFence, JobTexts {
+  readonly state: JobRecordState;
+  readonly awaits: readonly Uint8Array[];
+  /** The lease of its worker, or 0. */
+  readonly lease: bigint;
+  /** The workers that have died with it since its body was stored. */
+  readonly losses: number;
+  /** In a take: all keys of its steps and events, without their common prefix. */
+  readonly steps: readonly JobStepRow[];
+  /** In a take: those keys were too many, and the worker must read them. */
+  readonly lacksSteps: boolean;
+}
+
+export interface JobStepRow {
+  readonly name: Uint8Array;
+  readonly modRevision: number;
+  readonly value: Uint8Array;
+}
+
+/** The ready jobs stand in two lanes: `ahead` has begun work, and `ready` has the rest. */
+export const JOB_LISTS = ['ahead', ...JOB_STATES] as const;
+
+export type JobList = (typeof JOB_LISTS)[number];
+
+/** Reads jobs by their ids, or a page of a list. */
+export interface ReadJobs {
+  readonly type: 'readJobs';
+  readonly root: Uint8Array;
+  /** The answer lacks the ids that have no job. */
+  readonly ids: readonly Uint8Array[];
+  /** Gives only `id`, `state`, `revision` and `status`, and then needs only the journal's right. */
+  readonly statusOnly: boolean;
+  /** `all` has every job, in the order of the ids. */
+  readonly list: JobList | 'all';
+  /** The jobs of the page; 0 for none. */
+  readonly limit: number;
+  /** The `next` of the previous page. */
+  readonly after: Uint8Array;
+  readonly descending: boolean;
+}
+
+export interface ReadJobsResult extends QueueLimits {
+  readonly type: 'readJobs';
+  readonly revision: number;
+  readonly jobs: readonly JobRecord[];
+  /** Empty after the last page. */
+  readonly next: Uint8Array;
+  /** The length of each of `JOB_LISTS`. Empty with `statusOnly`. */
+  readonly counts: readonly number[];
+  readonly isPaused: boolean;
+}

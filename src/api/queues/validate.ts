@@ -1,0 +1,120 @@
+import { equalBytes, unreachable } from '../../lib/index.ts';
+import { type KeyRange, prefixRange } from '../key-range.ts';
+import { invalid, type Refusal } from '../validate-parts.ts';
+import { JOB_LIMITS } from './limits.ts';
+import type { JobMove, JobsStep, ReadJobs } from './moves.ts';
+
+/* The form of the queue's steps. The rules of ../validate.ts apply. */
+
+const { nameBytesMax, rootBytesMax, priorityMax, timeMsMax, awaitsMax, jobsMax } = JOB_LIMITS;
+const SLASH = 0x2f;
+const MOVE_OVERHEAD_BYTES = 64;
+/** The ids of lingering handlers begin with it. No text in UTF-8 has it. */
+export const STOPPING_BYTE = 0xff;
+
+const BAD_ROOT = invalid(`a queue's prefix has 1 to ${rootBytesMax} bytes`);
+const BAD_ID = invalid(`a job's id has 1 to ${nameBytesMax} bytes of text, without a slash`);
+const BAD_NAME = invalid(`a name in a job has at most ${nameBytesMax} bytes`);
+const BAD_PRIORITY = invalid(`a job's priority is at most ${priorityMax}`);
+const BAD_TIME = invalid(`a time in a queue is at most ${timeMsMax} ms`);
+const BAD_COUNT = invalid(`a take or a page has at most ${jobsMax} jobs`);
+const BAD_AWAITS = invalid(`a job awaits at most ${awaitsMax} events by name`);
+const BAD_CURSOR = invalid('no page of jobs has ended at this place');
+const BAD_RATE = invalid('a rate needs both its jobs and its time');
+const LIST_OF_STATUSES = invalid('a list of jobs needs the right to read their queue');
+
+export function validateJobs({ root, moves }: JobsStep): Refusal | null {
+  for (const move of moves) {
+    const refusal = validateMove(move);
+    if (refusal !== null) return refusal;
+  }
+  return validateRoot(root);
+}
+
+export function validateReadJobs(step: ReadJobs): Refusal | null {
+  const { root, ids, limit, statusOnly, after } = step;
+  if (after.length > 2 * nameBytesMax) return BAD_CURSOR;
+  if (!ids.every(isId)) return BAD_ID;
+  if (limit > jobsMax) return BAD_COUNT;
+  return statusOnly && limit > 0 ? LIST_OF_STATUSES : validateRoot(root);
+}
+
+/** The range must be the whole queue, because the right to read it is checked. */
+export function validateJobCondition(range: KeyRange, id: Uint8Array): Refusal | null {
+  const { to } = prefixRange(range.from);
+  const isPrefix = to === null || range.to === null ? to === range.to : equalBytes(to, range.to);
+  if (!isPrefix) return BAD_ROOT;
+  return isId(id) ? validateRoot(range.from) : BAD_ID;
+}
+
+function validateRoot({ length }: Uint8Array): Refusal | null {
+  return length > 0 && length <= rootBytesMax ? null : BAD_ROOT;
+}
+
+function isId(id: Uint8Array): boolean {
+  const hasLength = id.length > 0 && id.length <= nameBytesMax;
+  return hasLength && id[0] !== STOPPING_BYTE && !id.includes(SLASH);
+}
+
+function validateMove(move: JobMove): Refusal | null {
+  if ('id' in move && !isId(move.id)) return BAD_ID;
+  if ('priority' in move && move.priority > priorityMax) return BAD_PRIORITY;
+  switch (move.type) {
+    case 'add':
+      return (
+        names(move.key, move.group, move.deduplication) ??
+        times(move.dueMs, move.addedMs, move.delayMsMax ?? 0)
+      );
+    case 'take':
+      return move.slots > jobsMax ? BAD_COUNT : times(move.offerMs);
+    case 'requeue':
+      if (move.awaits.length > awaitsMax) return BAD_AWAITS;
+      return move.awaits.every(isName) ? times(move.dueMs, move.lingerMs) : BAD_NAME;
+    case 'end':
+      return times(move.keepMs, move.lingerMs);
+    case 'send':
+      return names(move.key, move.name);
+    case 'limit':
+      return (move.rateJobs === 0) === (move.ratePerMs === 0) ? times(move.ratePerMs) : BAD_RATE;
+    case 'tick':
+      return times(move.wallMs);
+    case 'report':
+    case 'release':
+    case 'book':
+    case 'pause':
+      return null;
+    default:
+      return unreachable(move);
+  }
+}
+
+function isName({ length }: Uint8Array): boolean {
+  return length <= nameBytesMax;
+}
+
+function names(...all: Uint8Array[]): Refusal | null {
+  return all.every(isName) ? null : BAD_NAME;
+}
+
+function times(...all: number[]): Refusal | null {
+  return all.every((ms) => ms <= timeMsMax) ? null : BAD_TIME;
+}
+
+/** The bytes of a step that count towards the size of its request. */
+export function bytesOfJobs({ root, moves }: JobsStep): number {
+  return moves.reduce((bytes, move) => bytes + bytesOfMove(move), root.length);
+}
+
+/** With the framing, so that the largest number of moves stays within a request's overhead. */
+function bytesOfMove(move: JobMove): number {
+  let bytes = MOVE_OVERHEAD_BYTES;
+  if (move.type === 'add') {
+    const { id, key, group, deduplication, body, data } = move;
+    bytes += id.length + key.length + group.length + deduplication.length;
+    return bytes + body.length + data.length;
+  }
+  if (move.type === 'send') bytes += move.key.length + move.name.length + move.value.length;
+  if (move.type === 'requeue') for (const name of move.awaits) bytes += 3 + name.length;
+  if ('status' in move) bytes += move.status.length + move.body.length;
+  return 'id' in move ? bytes + move.id.length : bytes;
+}

@@ -1,0 +1,53 @@
+import {
+  type Compare,
+  type JobsResult,
+  type JobsStep,
+  prefixRange,
+  type ReadJobs,
+  type ReadJobsResult,
+} from '../api/index.ts';
+import { assert } from '../lib/index.ts';
+import type { Condition, Step } from './request.ts';
+import type { StepOutcome } from './result.ts';
+import type { ValueAs } from './text.ts';
+
+/*
+ * Lets the queue put its own steps and its condition into a transaction. They are no part of the
+ * public types, so they travel under a symbol.
+ */
+
+const OF_QUEUE = Symbol('quorate.ofQueue');
+
+export function queueStep(step: JobsStep | ReadJobs): Step {
+  return Object.assign({ txn: {} }, { [OF_QUEUE]: step });
+}
+
+/** Holds while the job has this revision. With 0, it holds if there is no such job. */
+export function jobCondition(root: Uint8Array, id: Uint8Array, revision: number): Condition {
+  const operand = { target: 'job', id, value: revision } as const;
+  const compare: Compare = { range: prefixRange(root), relation: 'equal', operand };
+  return Object.assign({ key: root, version: 0 }, { [OF_QUEUE]: compare });
+}
+
+export function queueOutcome(result: JobsResult | ReadJobsResult): StepOutcome<never> {
+  const outcome = { type: 'txn', revision: result.revision, succeeded: true, results: [] } as const;
+  return Object.assign(outcome, { [OF_QUEUE]: result });
+}
+
+/** The part of the queue in a step, a condition or an outcome. Undefined for any other one. */
+export function queuePartOf(given: Step<unknown>): JobsStep | ReadJobs | undefined;
+export function queuePartOf(given: Condition<unknown>): Compare | undefined;
+export function queuePartOf(given: StepOutcome<ValueAs>): JobsResult | ReadJobsResult | undefined;
+export function queuePartOf(given: object): unknown {
+  return Reflect.get(given, OF_QUEUE);
+}
+
+/** The result of a step from `queueStep`. */
+export function queueResultOf<Type extends 'jobs' | 'readJobs'>(
+  type: Type,
+  outcome: StepOutcome<ValueAs> | undefined,
+): Extract<JobsResult | ReadJobsResult, { type: Type }> {
+  const result = outcome && queuePartOf(outcome);
+  assert(result?.type === type, 'the step of a queue has another result', { type });
+  return result as Extract<JobsResult | ReadJobsResult, { type: Type }>;
+}

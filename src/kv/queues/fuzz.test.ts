@@ -1,0 +1,79 @@
+import { expect, test } from 'vitest';
+import { JOB_LIMITS, JOB_LISTS, type JobRecord, prefixRange } from '../../api/index.ts';
+import { sampled } from '../../io/testing/tiers.ts';
+import { seedsOr, sized } from '../../io/testing/variables.ts';
+import { Prng } from '../../lib/index.ts';
+import { string, text, txn } from '../testing/harness.ts';
+import { HostileMoves } from '../testing/hostile-moves.ts';
+import { jobs, QueueScene, RIVAL, ROOT, WORKER } from '../testing/queue-scene.ts';
+
+/*
+ * Random moves, also those that no worker would send. After each command, the rows must agree with
+ * each other. In the end, ordinary workers must be able to finish all jobs, and nothing may be left.
+ */
+
+const COMMANDS = sampled(1_500);
+const SEEDS = seedsOr(sized({ quick: 1, wide: 5, exhaustive: 1_000 }));
+const EVERYTHING = prefixRange(text(''));
+
+function checkLists(q: QueueScene): void {
+  const lists = JOB_LISTS.map((list) => q.readJobs({ list, limit: 1_000 }));
+  expect(lists.map((list) => list.jobs.length)).toEqual(lists[0]?.counts);
+  const listed = lists.flatMap((list) => list.jobs);
+  const own = listed.filter(({ state }) => state !== 'stopping');
+  const named = (all: readonly JobRecord[]) =>
+    all.map(({ id, state }) => string(id) + state).sort();
+  expect(named(own)).toEqual(named(q.readJobs({ limit: 1_000 }).jobs));
+  const starting = own.filter(({ state }) => state === 'ready' || state === 'running');
+  const keys = starting.map((job) => string(job.deduplication)).filter((key) => key !== '');
+  expect(keys, 'the keys of jobs that may run').toEqual([...new Set(keys)]);
+  for (const { group } of own.filter(({ state }) => state === 'waiting')) {
+    const others = listed.filter((job) => string(job.group) === string(group));
+    const isBusy = others.some(({ state }) => !['waiting', 'done', 'failed'].includes(state));
+    expect(isBusy, 'a job waits for an idle group').toBe(true);
+  }
+}
+
+function drain(q: QueueScene): void {
+  q.do('limit');
+  q.do('pause');
+  for (const lease of [WORKER, RIVAL]) q.run({ type: 'leaseRevoke', lease });
+  q.run({ type: 'leaseGrant', lease: 9n, ttlMs: 2 ** 40 });
+  for (let rounds = 0; rounds < 30; rounds++) {
+    q.pass(1, JOB_LIMITS.timeMsMax);
+    for (const { id } of q.taken({ lease: 9n })) q.on(string(id), 'end');
+  }
+  expect(Object.keys(q.counts()).filter((list) => !['done', 'failed'].includes(list))).toEqual([]);
+  for (const { id } of q.readJobs({ limit: 1_000 }).jobs)
+    q.on(string(id), 'end', { state: 'removed' });
+  q.run({ type: 'leaseRevoke', lease: 9n });
+  q.pass(1, JOB_LIMITS.timeMsMax);
+  q.do('tick');
+}
+
+test.each(SEEDS)('random moves keep a queue consistent, and leave nothing (seed %i)', (seed) => {
+  const [prng, q] = [new Prng(seed), new QueueScene()];
+  const inputs = new HostileMoves(prng, (id) =>
+    prng.chance(0.9) ? (q.job(id)?.revision ?? 0) : q.machine.revision + 1,
+  );
+  q.change({ type: 'quota', name: '', prefix: text(ROOT), limitBytes: 2 ** 30 });
+  for (let count = 0; count < COMMANDS; count++) {
+    const moves = Array.from({ length: 1 + prng.below(4) }, () => inputs.move());
+    const steps = [jobs(...moves), inputs.read(text(ROOT)), jobs(inputs.move())];
+    const answer = q.run(txn([], steps.slice(0, 1 + prng.below(3))));
+    if (answer.type === 'error') expect(answer.message).toContain('a key of another step');
+    if (prng.chance(0.1)) q.pass(prng.below(2_000), prng.below(200));
+    if (prng.chance(0.02)) {
+      q.run({ type: 'leaseRevoke', lease: WORKER });
+      q.run({ type: 'leaseGrant', lease: WORKER, ttlMs: 2 ** 40 });
+    }
+    checkLists(q);
+  }
+  drain(q);
+  const rows = ['jobs', 'queues', 'keys'].map((table) => q.store.count(table, EVERYTHING));
+  expect([rows, q.machine.queueTimes], 'only the head and the journal').toEqual([[0, 1, 1], null]);
+  const journal = q.get(`${ROOT}id/%journal`);
+  const usedBytes = ROOT.length + Number(journal?.key.length) + Number(journal?.value.length);
+  expect(q.machine.auth.quotas).toMatchObject([{ usedBytes }]);
+  expect(q.machine.recomputeStateHash()).toBe(q.machine.stateHash());
+});

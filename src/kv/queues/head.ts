@@ -1,0 +1,81 @@
+import { JOB_LISTS, type JobList } from '../../api/index.ts';
+import { ByteReader, ByteWriter, briefCopy } from '../../lib/index.ts';
+import { NEVER } from './rows.ts';
+
+/** Starts that count against the rate until the same time. */
+export interface Starts {
+  readonly untilMs: number;
+  /** The revision of the first of them. */
+  readonly revision: number;
+  count: number;
+}
+
+const WRITER = new ByteWriter();
+
+/** The row of a whole queue. */
+export class Head {
+  /** The prefix of the queue's rows. 0 until the queue has any. */
+  number = 0;
+  /** The next job's `seq`, and the next turn in the lane of begun work. */
+  nextSeq = 0;
+  nextTurn = 0;
+  /** The size of its jobs, which counts for the quotas of its root. */
+  bytes = 0;
+  /** No delayed job is due before this wall time. */
+  dueMs = NEVER;
+  /** No other upkeep is due before this log time. */
+  endMs = NEVER;
+  isPaused = false;
+  /** The last job came from the lane of begun work, so the other lane has the next turn. */
+  tookAhead = false;
+  concurrency = 0;
+  rateJobs = 0;
+  ratePerMs = 0;
+  /** The oldest first. */
+  starts: Starts[] = [];
+  readonly counts: Record<JobList, number> = {
+    ahead: 0,
+    ready: 0,
+    waiting: 0,
+    delayed: 0,
+    running: 0,
+    stopping: 0,
+    done: 0,
+    failed: 0,
+  };
+
+  constructor(row: Uint8Array | null) {
+    if (row === null) return;
+    const reader = new ByteReader(row);
+    this.number = reader.varint();
+    this.nextSeq = reader.varint();
+    this.nextTurn = reader.varint();
+    this.bytes = reader.varint();
+    this.dueMs = reader.varint();
+    this.endMs = reader.varint();
+    this.isPaused = reader.bool();
+    this.tookAhead = reader.bool();
+    this.concurrency = reader.varint();
+    this.rateJobs = reader.varint();
+    this.ratePerMs = reader.varint();
+    for (const list of JOB_LISTS) this.counts[list] = reader.varint();
+    while (reader.remaining > 0) {
+      const [untilMs, revision, count] = [reader.varint(), reader.varint(), reader.varint()];
+      this.starts.push({ untilMs, revision, count });
+    }
+  }
+
+  encode(): Uint8Array {
+    const writer = WRITER;
+    writer.clear();
+    const { number, nextSeq, nextTurn, bytes, dueMs, endMs } = this;
+    for (const each of [number, nextSeq, nextTurn, bytes, dueMs, endMs]) writer.varint(each);
+    writer.bool(this.isPaused);
+    writer.bool(this.tookAhead);
+    for (const each of [this.concurrency, this.rateJobs, this.ratePerMs]) writer.varint(each);
+    for (const list of JOB_LISTS) writer.varint(this.counts[list]);
+    for (const { untilMs, revision, count } of this.starts)
+      for (const each of [untilMs, revision, count]) writer.varint(each);
+    return briefCopy(writer.view());
+  }
+}

@@ -1,0 +1,168 @@
+import {
+  checkpointsOf,
+  JOB_LIMITS,
+  type JobStepRow,
+  type JobsResult,
+  type JobsStep,
+  journalKeyOf,
+  KvError,
+  prefixRange,
+  type ReadJobs,
+  type ReadJobsResult,
+} from '../../api/index.ts';
+import { briefConcat, briefCopy, bytesKey, type Work } from '../../lib/index.ts';
+import type { Mvcc } from '../mvcc.ts';
+import { readChangeId } from '../rows.ts';
+import { queueOfWorker } from './directory.ts';
+import { bytesOfRecord } from './job.ts';
+import { executeMove } from './moves.ts';
+import { Queue, type QueueContext } from './queue.ts';
+import { readJobs } from './read.ts';
+import { bytesOfText, textOfLease } from './rows.ts';
+import { loseWorker } from './upkeep.ts';
+
+/**
+ * The queues that one transaction uses. Its steps share their rows in memory, and `close` writes
+ * them. The ordinary keys of a queue change only there, after all other steps. So a journal is
+ * written once, and a take brings the events that its own transaction has sent.
+ */
+export class OpenQueues {
+  readonly #mvcc: Mvcc;
+  readonly #context: QueueContext;
+  readonly #queues = new Map<string, Queue>();
+  /** The jobs that takes, ticks and pages have asked for. */
+  #jobs = 0;
+
+  constructor(mvcc: Mvcc) {
+    this.#mvcc = mvcc;
+    this.#context = contextOf(mvcc);
+  }
+
+  /** 0 if there is no such job. */
+  revisionOf(root: Uint8Array, id: Uint8Array): number {
+    const job = this.#queue(root).job(bytesKey(id));
+    return job.state === null ? 0 : job.revision;
+  }
+
+  /** @throws KvError TOO_LARGE, like all other methods. The caller must then roll back. */
+  execute({ root, moves }: JobsStep): JobsResult {
+    const queue = this.#queue(root);
+    const results = moves.map((move) => {
+      const result = executeMove(queue, move);
+      for (const job of result.jobs) this.#mvcc.spendBytes(bytesOfRecord(job));
+      this.#count(move.type === 'tick' ? JOB_LIMITS.jobsMax : result.jobs.length);
+      if (queue.journal.length > JOB_LIMITS.journalBytesMax) throw tooMuch();
+      return result;
+    });
+    return { type: 'jobs', revision: this.#mvcc.visibleRevision, results };
+  }
+
+  read(step: ReadJobs): ReadJobsResult {
+    const mvcc = this.#mvcc;
+    this.#count(step.limit);
+    const found = readJobs(this.#queue(step.root), step, (bytes) => mvcc.spendBytes(bytes));
+    return { type: 'readJobs', revision: mvcc.visibleRevision, ...found };
+  }
+
+  /** @throws KvError INVALID_ARGUMENT if another step has changed one of the keys. */
+  *close(): Work<void> {
+    const mvcc = this.#mvcc;
+    const hasOtherChanges = mvcc.visibleRevision > mvcc.revision;
+    for (const queue of this.#queues.values()) {
+      mvcc.quotas.addToQueue(queue.root, queue.save());
+      for (const prefix of queue.endedSteps) yield* this.#clear(queue, prefix, hasOtherChanges);
+    }
+    for (const queue of this.#queues.values()) {
+      for (const [name, value] of queue.newEvents) this.#put(stepKeyOf(queue.root, name), value);
+      if (queue.hasMoved) this.#put(journalKeyOf(queue.root), queue.journal.view());
+    }
+    this.#attachSteps();
+  }
+
+  #queue(root: Uint8Array): Queue {
+    const name = bytesKey(root);
+    const queue = this.#queues.get(name) ?? new Queue(this.#context, root);
+    this.#queues.set(name, queue);
+    return queue;
+  }
+
+  #count(jobs: number): void {
+    this.#jobs += jobs;
+    if (this.#jobs > JOB_LIMITS.jobsPerTxnMax) throw tooMuch();
+  }
+
+  *#clear({ root }: Queue, prefix: string, hasOtherChanges: boolean): Work<void> {
+    const mvcc = this.#mvcc;
+    const range = prefixRange(stepKeyOf(root, prefix));
+    for (const { row } of hasOtherChanges ? mvcc.keys(range) : []) {
+      if (row.modRevision > mvcc.revision) throw changedTwice();
+      if (mvcc.shouldPause()) yield;
+    }
+    yield* mvcc.delete({ type: 'delete', range, prevKv: false });
+  }
+
+  #put(key: Uint8Array, value: Uint8Array): void {
+    const mvcc = this.#mvcc;
+    const row = mvcc.find(key);
+    const deletion = row === null ? mvcc.tables.get('deleted', key) : null;
+    const changedAt = row?.modRevision ?? (deletion === null ? 0 : readChangeId(deletion).revision);
+    if (changedAt > mvcc.revision) throw changedTwice();
+    mvcc.put({ type: 'put', key, value, prevKv: false });
+  }
+
+  /** A replay then needs no read. Once the budget is used up, workers read the steps themselves. */
+  #attachSteps(): void {
+    const mvcc = this.#mvcc;
+    let [rows, bytes] = [0, 0];
+    const isFull = (): boolean => rows > JOB_LIMITS.stepRowsMax || bytes > JOB_LIMITS.pageBytes;
+    for (const { root, awaitingSteps } of this.#queues.values()) {
+      for (const job of awaitingSteps) {
+        const prefix = stepKeyOf(root, `${bytesKey(job.id)}/`);
+        const steps: JobStepRow[] = [];
+        for (const { key, row } of isFull() ? [] : mvcc.keys(prefixRange(prefix))) {
+          const [name, value] = [key.slice(prefix.length), mvcc.valueOf(row)];
+          rows++;
+          bytes += name.length + value.length;
+          if (isFull()) break;
+          steps.push({ name, modRevision: row.modRevision, value: briefCopy(value) });
+        }
+        if (isFull()) job.lacksSteps = true;
+        else job.steps = steps;
+      }
+    }
+  }
+}
+
+/** Tells each queue in which a lease has taken jobs that the lease has ended. */
+export function* endWorker(mvcc: Mvcc, lease: bigint): Work<void> {
+  const worker = textOfLease(lease);
+  for (let root = queueOfWorker(mvcc.tables, worker); root !== null;) {
+    const queue = new Queue(contextOf(mvcc), root);
+    loseWorker(queue, worker);
+    queue.save();
+    if (mvcc.shouldPause()) yield;
+    root = queueOfWorker(mvcc.tables, worker);
+  }
+}
+
+function contextOf(mvcc: Mvcc): QueueContext {
+  return {
+    tables: mvcc.tables,
+    revision: mvcc.revision + 1,
+    nowMs: mvcc.leases.nowMs,
+    leaseLives: (lease) => mvcc.leases.lives(lease),
+    hasStepKey: (root, name) => mvcc.find(stepKeyOf(root, name)) !== null,
+  };
+}
+
+function stepKeyOf(root: Uint8Array, name: string): Uint8Array {
+  return briefConcat(checkpointsOf(root), bytesOfText(name));
+}
+
+function changedTwice(): KvError {
+  return new KvError('INVALID_ARGUMENT', 'a move of a job changes a key of another step');
+}
+
+function tooMuch(): KvError {
+  return new KvError('TOO_LARGE', 'the transaction moves too many jobs: send fewer at a time');
+}

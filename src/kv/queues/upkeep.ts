@@ -1,0 +1,102 @@
+import { JOB_LIMITS, type JobMoveResult, type TickQueue } from '../../api/index.ts';
+import { bytesKey, EMPTY_BYTES } from '../../lib/index.ts';
+import { endLingering, enqueue } from './admission.ts';
+import { workerRowOf } from './directory.ts';
+import { withdraw } from './fenced-moves.ts';
+import type { Job } from './job.ts';
+import type { ListQuery } from './lists.ts';
+import type { Queue } from './queue.ts';
+import { only } from './results.ts';
+import { NEVER, spanOf } from './rows.ts';
+
+/*
+ * The moves that no client asks for. A tick does a bounded part of them, the most urgent first, and
+ * leaves the queue's times at the next ones. So the leader ticks again if some are left.
+ */
+
+/** Notes the end of a worker's lease. The next ticks return its jobs. */
+export function loseWorker(queue: Queue, worker: string): void {
+  workerRowOf(queue.context.tables, worker, queue.rootText).store(null);
+  queue.row('lostWorker', worker).store(EMPTY_BYTES);
+  queue.head.endMs = 0;
+  queue.touch();
+}
+
+export function tick(queue: Queue, { wallMs }: TickQueue): JobMoveResult {
+  if (!queue.exists) return only('ok');
+  const { head, context } = queue;
+  const upkeep = new Upkeep(queue);
+  const hasLostWorker = upkeep.recoverJobs();
+  upkeep.each('ending', { rankMax: context.nowMs }, (job) => giveBack(queue, job));
+  upkeep.each('delayed', { rankMax: wallMs }, (job) => {
+    queue.unlist(job);
+    job.dueMs = 0;
+    enqueue(queue, job);
+  });
+  upkeep.each('done', { rankMax: context.nowMs }, (job) => {
+    queue.unlist(job);
+    queue.setData(job, EMPTY_BYTES);
+    queue.note('expired', job);
+  });
+  const firstOf = (list: 'delayed' | 'ending' | 'done'): number =>
+    queue.list(list).first({ limit: 1 })[0]?.rank ?? NEVER;
+  head.dueMs = firstOf('delayed');
+  head.endMs = hasLostWorker ? 0 : Math.min(firstOf('ending'), firstOf('done'));
+  queue.touch();
+  return only('ok');
+}
+
+/** Ends a lingering handler, an offer, or the take of a lost worker. */
+function giveBack(queue: Queue, job: Job): void {
+  if (job.state === 'stopping') return endLingering(queue, job);
+  // A worker accepts an offer before it calls the handler.
+  const isUnused = job.endMs > 0;
+  withdraw(queue, job, isUnused);
+  if (!isUnused) job.losses++;
+  queue.note('pending', job);
+  enqueue(queue, job);
+}
+
+/** The budget of one tick. */
+class Upkeep {
+  readonly #queue: Queue;
+  #jobs: number = JOB_LIMITS.jobsMax;
+  #bytes: number = JOB_LIMITS.pageBytes;
+
+  constructor(queue: Queue) {
+    this.#queue = queue;
+  }
+
+  /** Moves the first jobs of a list. False if the budget has run out. */
+  each(
+    list: Parameters<Queue['list']>[0],
+    query: Omit<ListQuery, 'limit'>,
+    move: (job: Job) => void,
+  ): boolean {
+    const limit = this.#bytes > 0 ? this.#jobs : 0;
+    for (const { id } of this.#queue.list(list).first({ ...query, limit })) {
+      if (this.#bytes <= 0) break;
+      const job = this.#queue.job(id);
+      this.#jobs--;
+      this.#bytes -= id.length + job.status.length + job.body.length;
+      move(job);
+    }
+    return this.#jobs > 0 && this.#bytes > 0;
+  }
+
+  /** Returns the jobs of lost workers. True if some may be left. */
+  recoverJobs(): boolean {
+    const queue = this.#queue;
+    const prefix = queue.prefixOf('lostWorker');
+    const move = (job: Job): void => giveBack(queue, job);
+    // A worker without jobs costs a part of the budget too.
+    for (; this.#jobs > 0; this.#jobs--) {
+      const [row] = queue.context.tables.range('queues', spanOf(prefix));
+      if (row === undefined) return false;
+      const scope = bytesKey(row.key).slice(prefix.length);
+      if (!this.each('stopping', { scope }, move) || !this.each('running', { scope }, move)) break;
+      queue.row('lostWorker', scope).store(null);
+    }
+    return true;
+  }
+}
