@@ -67,6 +67,13 @@ const SHAPES = Object.entries<(name: string) => Release>({
     if (name === 'ship') await step('pack');
     await order(step, name);
   },
+  'beside another failure with the same catch': (name) => (step) =>
+    Promise.all([step(name), step('alert')]).catch(() => step('refund')),
+  'behind a step that has once followed its failure': (name) => async (step) => {
+    const shipping = wait(name === 'ship' ? 0 : 3_000).then(() => step(name));
+    const [{ status }] = await Promise.allSettled([shipping, wait(100).then(() => step('m1'))]);
+    if (status === 'rejected') await step('refund');
+  },
 });
 
 test.each(SHAPES)('a renamed step does not ship a refunded order: %s', (_, release) =>
@@ -85,6 +92,18 @@ test('a renamed step does not ship an order whose handler has thrown after the r
       expect([await end(), effects]).toEqual([expect.stringMatching(REFUSAL), ['refund']]);
     },
   ));
+
+test('a renamed step does not ship an order after a timer has led to the stored refund', () => {
+  const limited = (step: Step, name: string) =>
+    Promise.race([step(name), wait(5_000).then(down)]).catch(() => step('refund'));
+  return deploy(
+    [(step) => limited(step, 'ship'), (step) => limited(step, 'send')],
+    async ({ effects, end }) => {
+      expect(await end()).toMatch(REFUSAL);
+      expect(effects).not.toContain('send');
+    },
+  );
+});
 
 test.each([
   ['alone', false, true],
@@ -148,11 +167,9 @@ test.each<[string, Release, Release]>([
   ['a swallowed failure is removed', (step) => swallowed(step).then(() => mails(step)), mails],
   ['a swallowed failure before a sleep is removed', swallowed, async () => {}],
   [
-    'a swallowed failure is removed, and a later step is added',
+    'a swallowed failure is removed, and a step is added after all that followed it',
     (step) => swallowed(step).then(() => mails(step)),
-    async (step) => {
-      for (const name of ['m1', 'new', 'm2', 'm3']) await step(name);
-    },
+    (step) => mails(step).then(() => step('new')),
   ],
   [
     'steps are added earlier, and none has failed',

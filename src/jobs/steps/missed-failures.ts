@@ -9,10 +9,10 @@ import { toForce, withCheck } from './replay-check.ts';
  *
  * 1. A failure is *missed* while the handler has called neither that step nor all steps that began
  *    after it. A step counts from its start, because seen-failures.ts then leaves a mark.
- * 2. No new step begins while a failure is missed. After a minute, the attempt fails. Any new step
- *    may be the new name, because the calls before it may have changed too.
- * 3. A new step may begin if the handler has already made the calls that directly followed the
- *    failure. It has then passed that place, so a swallowed failure can be removed.
+ *    So a swallowed failure can be removed.
+ * 2. A new step that is called meanwhile waits for the call of the failed step. After a minute, the
+ *    attempt fails. Any new step may be the new name, because the calls before it may have changed
+ *    too. A later call of the refund does not help: a timer or another failure can lead there.
  */
 
 /** A parallel branch may call the step after an `await` of its own. */
@@ -91,9 +91,8 @@ export class MissedFailures {
   }
 
   async #hold(what: string): Promise<void> {
-    // Later calls may be those of a parallel branch, so only the present ones count.
-    const ahead = [...this.#uncalled.values()].filter((it) => !this.#hasPassed(it));
-    const find = () => ahead.find((it) => this.#isMissed(it));
+    const missed = [...this.#uncalled.values()].filter((it) => this.#isMissed(it));
+    const find = () => missed.find((it) => !this.#isCalled(it));
     await this.#store.order.untilReplayed();
     for (let failure = find(); failure !== undefined && !this.#isClosed; failure = find()) {
       this.#timer ??= this.#call.context.clock.setTimer(PATIENCE_MS, () =>
@@ -106,15 +105,7 @@ export class MissedFailures {
     this.#timer = null;
   }
 
-  #hasPassed(failure: Failure): boolean {
-    const next = this.#laterThan(failure).filter(
-      ({ row }) => row.seenPosition === failure.position,
-    );
-    return next.length > 0 && next.every(this.#isCalled);
-  }
-
   #isMissed(failure: Failure): boolean {
-    if (this.#isCalled(failure)) return false;
     const later = this.#laterThan(failure);
     if (later.length > 0) return later.some((it) => !it.isWait && !this.#isCalled(it));
     // Releases up to 0.9.0 have left no marks, and have only noted that some work began.
