@@ -159,11 +159,13 @@ export class Decisions {
 
   /**
    * Judges such an end later. A timer may have beaten the `await` before the old winner's step, or
-   * the read of that step's outcome.
+   * the read of that step's outcome. In an async function, a cache may have saved that `await` once.
    */
   judgeForeign(end: BranchEnd): Lack | null {
     const mayBeSame = (it: StoredDecision): boolean =>
-      it.openers === undefined || this.#sharesOpener(end.race, it);
+      it.openers === undefined ||
+      this.#sharesOpener(end.race, it) ||
+      (it.calls === undefined && !this.#dormant.has(it));
     const decision = this.#open.find(
       (it) => !it.isEarly && mayBeSame(it) && this.#mayOverturn(end, it),
     );

@@ -458,6 +458,29 @@ test('a timer that beats a slow read does not complete the job without a step', 
     expect(await end('a', HOUR_MS)).toBe('ship');
   }));
 
+test('a timer does not win by a read that a cache has saved in the first run', () =>
+  withJob(async ({ work, end }) => {
+    const handler: JobHandler = async ({ run: count }, run) => {
+      const shipping = count === 2 ? wait(3_000).then(() => ship(run)) : ship(run).then();
+      const winner = await Promise.race([shipping, wait(500, 'too late')]);
+      return winner === 'ship' ? await run.sleep('night', 1_000).then(() => winner) : winner;
+    };
+    work(handler, { ...QUIET, attempts: 2 });
+    expect(await end('a', HOUR_MS)).toBe('ship');
+  }));
+
+test('a race that has lost its only call is known by the step before it', () =>
+  withJob(async ({ work, end }) => {
+    const handler: JobHandler = async ({ run: count }, run) => {
+      void ship(run, 'mail');
+      const shipping = count === 2 ? wait(3_000).then(() => ship(run)) : ship(run);
+      const winner = await Promise.race([shipping, count === 2 ? 'too late' : wait(500)]);
+      return winner === 'ship' ? await run.sleep('night', 1_000).then(() => winner) : winner;
+    };
+    work(handler, { ...QUIET, attempts: 2 });
+    expect(await end('a', HOUR_MS)).toBe('ship');
+  }));
+
 test('a timer that beats the read of the stored steps does not win', () =>
   withJob(async ({ work, end }) => {
     const handler: JobHandler = async ({ run: count }, run) => {
@@ -476,6 +499,32 @@ test("a library's race does not keep a repeated job without steps from its end",
       attempts: 2,
     });
     expect(await end()).toBe('done');
+  }));
+
+test("a library's race holds up no step that is added before the race of a step's own promise", () =>
+  withJob(async ({ work, end }) => {
+    work(async ({ run: count }, run) => {
+      await query(5);
+      if (count > 1) await ship(run, 'added');
+      const winner = await Promise.race([wait(500, 'too late'), ship(run)]);
+      return await run.sleep('night', 1_000).then(() => winner);
+    }, QUIET);
+    expect(await end()).toBe('ship');
+  }));
+
+test("a library's race holds up no retried step whose catch has decided a race", () =>
+  withJob(async ({ jobs, work, end }) => {
+    work(async ({ run: count }, run) => {
+      await query(5);
+      const pack = () => (count === 1 ? down() : 'packed');
+      return await run.step('pack', pack).catch(async (error) => {
+        await Promise.race([wait(500), ship(run, 'refund').then()]);
+        throw error;
+      });
+    }, QUIET);
+    expect(await end()).toContain('503');
+    await jobs.retry('a', { from: 'pack' });
+    expect(await end()).toBe('packed');
   }));
 
 test("a library's race delays a parallel step only until a like race has got its old winner", () =>
