@@ -13,7 +13,7 @@ export const REPLAY_FLUSH_BYTES = 8 * MIB;
 export const LOAD_CHUNK_BYTES = 256 * 1024;
 /** A running backup records a time every second. An older state may lack writes. */
 export const MARK_INTERVAL_MS_MAX = 1_500;
-/** The search for a second history replays the log of this many bases, which is about two days. */
+/** The search for a second history replays this many bases: two days, or far less under load. */
 export const FORK_BASES_MAX = 3;
 export const KEYS_PER_PAGE = 256;
 /** Pauses before each look for a new base, because some stores list new objects late. */
