@@ -30,7 +30,7 @@ beforeAll(() => {
       publicKey.export({ type: 'spki', format: 'pem' }),
     );
   }
-  writeFileSync(join(directory, 'secret.key'), 'a secret with a line end\n');
+  writeFileSync(join(directory, 'secret.key'), 'a secret of 32 bytes or more, with a line end\n');
 });
 
 afterAll(() => rmSync(directory, { recursive: true }));

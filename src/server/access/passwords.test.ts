@@ -148,13 +148,6 @@ test('a hash that is malformed or too costly matches nothing, after one usual ch
   await fc.assert(property, { numRuns: 30 });
 });
 
-test('no password is set at a cost that cannot be checked', async () => {
-  await expect(open({ cost: 21 }).hash('new')).rejects.toMatchObject({
-    code: 9,
-    message: expect.stringContaining('lower --bcrypt-cost'),
-  });
-});
-
 slow('a slow hash holds up no other login', async () => {
   const slow = hasher.verify('right', hashOfCost('20'), HERE);
   expect(await hasher.verify('right', hashSync('right', 4), HERE)).toBe(true);

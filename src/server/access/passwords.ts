@@ -3,7 +3,7 @@ import { isBundled } from '../../io/index.ts';
 import { PASSWORD_COST } from '../base/password-cost.ts';
 import { costOf, decoyHash, significantPart } from './bcrypt.ts';
 import { FairQueue } from './fair-queue.ts';
-import { stopped, tooCostly } from './login-errors.ts';
+import { stopped } from './login-errors.ts';
 import {
   type PasswordResult,
   type PasswordTask,
@@ -29,7 +29,7 @@ const TASK_MS_MAX = 60_000;
 
 /** True if a password can be checked against this hash in time. */
 export function isCheckable(hash: string): boolean {
-  return isBcryptHash(hash) && costOf(hash) <= PASSWORD_COST.feasibleMax;
+  return isBcryptHash(hash) && costOf(hash) <= PASSWORD_COST.max;
 }
 
 /**
@@ -57,7 +57,6 @@ export class PasswordHasher {
   /** The bcrypt hash; null at once if too many passwords wait. */
   async hash(password: string): Promise<string | null> {
     const cost = this.#cost;
-    if (cost > PASSWORD_COST.feasibleMax) throw tooCostly(`bcrypt cost ${cost} takes too long`);
     const hash = await this.#laneFor(cost).enter({ password, work: { type: 'hash', cost } }, '');
     return hash as string | null;
   }

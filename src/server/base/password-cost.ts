@@ -5,6 +5,5 @@ export const PASSWORD_COST = {
   /** The highest cost that takes about a second. */
   quickMax: 14,
   /** The highest cost that a fast machine finishes within the minute that a password may take. */
-  feasibleMax: 20,
-  max: 31,
+  max: 20,
 } as const;

@@ -32,7 +32,7 @@ import type { ServerOptions } from '../settings/options.ts';
 import type { AutoCompactionPolicy } from '../upkeep/ages.ts';
 import { withExclusivePorts } from './exclusive-ports.ts';
 import { checkPreferred } from './preferred-names.ts';
-import { type AccessConfig, accessWarnings, resolveAccess } from './token-settings.ts';
+import { type AccessConfig, resolveAccess } from './token-settings.ts';
 
 /** A checked configuration: ids derived, defaults filled in, addresses parsed. */
 export interface ServerConfig {
@@ -179,7 +179,6 @@ export function resolveConfig(
     warnings: [
       ...warnings,
       ...undialable('--advertise-client-urls', options.advertiseClientUrls ?? []),
-      ...accessWarnings(access),
       ...checkPreferred(filled.preferredLeaders, members),
     ],
   };

@@ -1,12 +1,24 @@
-import { generateKeyPairSync } from 'node:crypto';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { createSecretKey, generateKeyPairSync } from 'node:crypto';
+import { mkdtempSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { slow } from '../../io/testing/tiers.ts';
 import { signJwt, verifyJwt } from '../jwt/jwt.ts';
 import type { JwtOptions, ServerOptions } from '../settings/options.ts';
-import { accessWarnings, resolveAccess } from './token-settings.ts';
+import { resolveAccess } from './token-settings.ts';
+
+/** It takes long to generate such a key. */
+const PSS_FOR_SHA512 = `-----BEGIN PUBLIC KEY-----
+MIIBVjBBBgkqhkiG9w0BAQowNKAPMA0GCWCGSAFlAwQCAwUAoRwwGgYJKoZIhvcN
+AQEIMA0GCWCGSAFlAwQCAwUAogMCAUADggEPADCCAQoCggEBAMmabDZmEVV34ylH
+tmtpqN9bvzPsPGWWfcZ+jkC/eCdS/bkEI1YGS2NsJrQsquGnzWxz3DGMRodEn1kb
+m1iYxAh+lXGQVVAVG26znFDECGxB+0fWnJ76fWMQpLWmL4OjC8LY7ODrzjvNwXVR
+ae+I9MF1jFLvpggkDErOvp9+4xKwvy3ag2xwintQk1mtoqd+01jKpY8YCS+nESss
+Puvb4uQguIAWVHa/YEm+EIQhVAKQdI97atb+BBFdBuBwTugR05/sWwnFNkby2BFR
+pKZl3GAEdjeeTj6PQ6QD/Q/14N9erouaQpWdvOFLNhl2wvQh+jlpnfDoy249Uwj7
+/Cz+T7cCAwEAAQ==
+-----END PUBLIC KEY-----
+`;
 
 let directory: string;
 /** PEM texts, by kind of key. */
@@ -76,31 +88,31 @@ describe('keys', () => {
   });
 
   test('of HS are all bytes of the file, as in etcd', () => {
-    writeFileSync(fileOf('secret'), 'secret\r\n');
+    const secret = `${'s'.repeat(30)}\r\n`;
+    writeFileSync(fileOf('secret'), secret);
     const options = jwt({ signMethod: 'hs256', privateKeyFile: fileOf('secret') });
     const { jwt: keys } = resolveAccess(options).tokens;
     expect(keys).toMatchObject({ method: 'HS256', ttlMs: 300_000 });
-    expect(keys?.privateKey?.export().toString()).toBe('secret\r\n');
+    expect(keys?.privateKey?.export().toString()).toBe(secret);
   });
 
-  test('of HS that can be guessed are a warning', () => {
-    const warningsOf = (bytes: number): string[] => {
-      writeFileSync(fileOf('secret'), 'x'.repeat(bytes));
-      const options = { signMethod: 'HS256', privateKeyFile: fileOf('secret') };
-      return accessWarnings(resolveAccess(jwt(options)));
-    };
-    expect(warningsOf(31)).toEqual([expect.stringContaining('has 31 bytes')]);
-    expect(warningsOf(32)).toEqual([]);
+  test('of HS need 32 bytes, and a padded secret still accepts its tokens', async () => {
+    const secret = createSecretKey(Buffer.from('x'.repeat(31)));
+    const token = await signJwt({ method: 'HS512', privateKey: secret, publicKey: secret }, {});
+    writeFileSync(fileOf('secret'), secret.export());
+    const options = jwt({ signMethod: 'HS512', privateKeyFile: fileOf('secret') });
+    expect(() => resolveAccess(options)).toThrow(/has 31 bytes.*truncate -s 32/);
+    truncateSync(fileOf('secret'), 32);
+    const { jwt: keys } = resolveAccess(options).tokens;
+    expect(keys && (await verifyJwt(keys, token))).toEqual({});
   });
 
-  slow('of the type rsa-pss whose parameters forbid the method are a warning', () => {
-    const options = { modulusLength: 2_048, hashAlgorithm: 'sha512' };
-    const { privateKey } = generateKeyPairSync('rsa-pss', options);
-    writeFileSync(fileOf('pss'), privateKey.export({ type: 'pkcs8', format: 'pem' }));
-    const warningsOf = (signMethod: string): string[] =>
-      accessWarnings(resolveAccess(jwt({ signMethod, privateKeyFile: fileOf('pss') })));
-    expect(warningsOf('PS256')).toEqual([expect.stringContaining('forbid PS256')]);
-    expect(warningsOf('PS512')).toEqual([]);
+  test('of the type rsa-pss must allow the method', () => {
+    writeFileSync(fileOf('pss'), PSS_FOR_SHA512);
+    const resolve = (signMethod: string) => () =>
+      resolveAccess(jwt({ signMethod, publicKeyFile: fileOf('pss') }));
+    expect(resolve('PS256')).toThrow('forbid PS256');
+    expect(resolve('PS512')).not.toThrow();
   });
 
   test.each<[string, string, string | null, string | null]>([
@@ -126,13 +138,6 @@ describe('keys', () => {
     expect(resolve).toThrow(/^--auth-token: [^\n]+$/);
     expect(resolve).toThrow(reason);
   });
-});
-
-test('a cost at which no password can be set is a warning', () => {
-  expect(accessWarnings(resolveAccess({ bcryptCost: 20 }))).toEqual([]);
-  expect(accessWarnings(resolveAccess({ bcryptCost: 21 }))).toEqual([
-    expect.stringMatching(/^--bcrypt-cost: 21 takes too long/),
-  ]);
 });
 
 test('without options tokens are simple, and cost and life are those of etcd', () => {

@@ -1,6 +1,5 @@
 import { createPublicKey, type KeyObject } from 'node:crypto';
 import { ConfigError } from '../../member/index.ts';
-import { PASSWORD_COST } from '../base/password-cost.ts';
 import { type JwtKeys, SIGN_METHODS, type SignMethod } from '../jwt/jwt.ts';
 import { allowsMethod } from '../jwt/jwt-pss.ts';
 import { readPrivateKey, readPublicKey, readSecret } from '../jwt/key-files.ts';
@@ -29,8 +28,10 @@ export interface AccessConfig {
 }
 
 const JWT_TTL_MS = 5 * 60_000;
-/** RFC 7518, sections 3.3 and 3.5; section 3.2 about secrets. */
+/** RFC 7518, sections 3.3 and 3.5. */
 const RSA_BITS_MIN = 2_048;
+/** RFC 7518, section 3.2, for HS256. It asks more for HS384 and HS512, but nobody guesses these. */
+const SECRET_BYTES_MIN = 32;
 
 /**
  * Reads the files with keys.
@@ -39,34 +40,6 @@ const RSA_BITS_MIN = 2_048;
 export function resolveAccess(options: ServerOptions): AccessConfig {
   const { bcryptCost: passwordCost, authTokenTtlMs: ttlMs, authToken } = withDefaults(options);
   return { passwordCost, tokens: { ttlMs, jwt: authToken === 'simple' ? null : jwtOf(authToken) } };
-}
-
-/** One warning for each valid but weak setting. */
-export function accessWarnings({ passwordCost, tokens: { jwt } }: AccessConfig): string[] {
-  const keyWarnings = jwt === null ? [] : [...secretWarnings(jwt), ...restrictionWarnings(jwt)];
-  return [...costWarnings(passwordCost), ...keyWarnings];
-}
-
-function costWarnings(cost: number): string[] {
-  const { feasibleMax } = PASSWORD_COST;
-  if (cost <= feasibleMax) return [];
-  const advice = `no password can be set here: use ${feasibleMax} or less`;
-  return [`--bcrypt-cost: ${cost} takes too long, so ${advice}`];
-}
-
-function restrictionWarnings(jwt: JwtKeys): string[] {
-  if (allowsMethod(jwt)) return [];
-  const advice = 'no token will work: use another key or sign-method';
-  return [`--auth-token: the parameters of the rsa-pss key forbid ${jwt.method}, so ${advice}`];
-}
-
-function secretWarnings(jwt: JwtKeys): string[] {
-  if (!jwt.method.startsWith('HS')) return [];
-  const bytes = jwt.publicKey.symmetricKeySize ?? 0;
-  const bytesMin = Number(jwt.method.slice(2)) / 8;
-  if (bytes >= bytesMin) return [];
-  const advice = `anyone who sees a token can guess the secret: use ${bytesMin} random bytes`;
-  return [`--auth-token: the secret in priv-key has ${bytes} bytes: ${advice}`];
 }
 
 function jwtOf(options: JwtOptions): JwtSettings {
@@ -87,7 +60,7 @@ function jwtOf(options: JwtOptions): JwtSettings {
 function keysOf(method: SignMethod, { privateKeyFile, publicKeyFile }: JwtOptions): JwtKeys {
   if (method.startsWith('HS')) {
     if (privateKeyFile === undefined) throw new Error(`${method} needs priv-key: a secret`);
-    const secret = named('priv-key', () => readSecret(privateKeyFile));
+    const secret = named('priv-key', () => longEnough(privateKeyFile, readSecret(privateKeyFile)));
     return { method, privateKey: secret, publicKey: secret };
   }
   const privateKey =
@@ -136,5 +109,20 @@ function fitting(method: SignMethod, file: string, key: KeyObject): KeyObject {
   if (modulusLength !== undefined && modulusLength < RSA_BITS_MIN) {
     throw new Error(`${file} has ${modulusLength} bits; at least ${RSA_BITS_MIN} are needed`);
   }
+  if (!allowsMethod({ method, publicKey: key })) {
+    const said = `${file} is an rsa-pss key whose parameters forbid ${method}`;
+    throw new Error(`${said}, so no token would work: use another key or sign-method`);
+  }
   return key;
+}
+
+/** The secret. @throws Error when the holder of a token could guess it, and so become root. */
+function longEnough(file: string, secret: KeyObject): KeyObject {
+  const bytes = secret.symmetricKeySize ?? 0;
+  if (bytes >= SECRET_BYTES_MIN) return secret;
+  // HMAC pads its key with zero bytes, so a padded secret gives the same signatures.
+  throw new Error(
+    `${file} has ${bytes} bytes, so a token could reveal it: use at least ${SECRET_BYTES_MIN} ` +
+      `random bytes. To keep this secret, append zero bytes: truncate -s ${SECRET_BYTES_MIN} FILE`,
+  );
 }

@@ -20,8 +20,8 @@ test.each<[ServerOptions, string]>([
   [{ corruptCheckTimeMs: 1e9 }, 'is more than 24 hours'],
   [{ maxTxnOps: 0 }, '--max-txn-ops: 0 is not possible'],
   [{ maxRequestBytes: 1.5 }, '--max-request-bytes: 1.5'],
-  [{ bcryptCost: 3 }, '--bcrypt-cost: 3 is not an integer from 4 to 31'],
-  [{ bcryptCost: 32 }, '--bcrypt-cost: 32'],
+  [{ bcryptCost: 3 }, '--bcrypt-cost: 3 is not an integer from 4 to 20'],
+  [{ bcryptCost: 21 }, '--bcrypt-cost: 21'],
   [{ authTokenTtlMs: 999 }, '--auth-token-ttl: 0.999 s is not from 1 s'],
   [{ authTokenTtlMs: 1e12 }, '--auth-token-ttl'],
 ])('%j is refused in one line', async (options, reason) => {

@@ -261,7 +261,7 @@ export interface ServerOptions {
   readonly authToken?: 'simple' | JwtOptions;
   /** Milliseconds without use after which a simple token ends [--auth-token-ttl, 5 min]. */
   readonly authTokenTtlMs?: number;
-  /** New passwords are hashed with 2^this rounds, 4 to 31 [--bcrypt-cost, 10]. */
+  /** New passwords are hashed with 2^this rounds, 4 to 20 [--bcrypt-cost, 10]. */
   readonly bcryptCost?: number;
   /** For `https` client URLs. */
   readonly clientTls?: ClientTlsOptions;

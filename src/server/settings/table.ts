@@ -283,7 +283,7 @@ export const SETTINGS = {
     bounds: TOKEN_LIFE,
   }),
   'bcrypt-cost': kind.count('bcryptCost', {
-    help: `hash new passwords with 2^N rounds; above ${PASSWORD_COST.feasibleMax}, none works`,
+    help: 'hash new passwords with 2^N rounds',
     default: PASSWORD_COST.default,
     bounds: between(PASSWORD_COST),
     note: slowLogins,
