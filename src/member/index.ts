@@ -65,6 +65,7 @@ export {
   prefersNewId,
   REJOIN_MEMBERS_MIN,
   recordOf,
+  SOLE_LOSS,
 } from './seeking/place.ts';
 export { type Opening, seek } from './seeking/seek.ts';
 export { Shutdown } from './shutdown.ts';

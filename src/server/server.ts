@@ -71,7 +71,7 @@ import {
 } from './recovery/copy-report.ts';
 import { discardLife, settleDiscard } from './recovery/discard.ts';
 import { askCallerPorts, startEmpty } from './recovery/empty-start.ts';
-import { reportNestedData } from './recovery/foreign-data.ts';
+import { reportKeptData } from './recovery/foreign-data.ts';
 import { type OpenMemberOptions, openMember } from './recovery/rejoin.ts';
 import { checkStart } from './recovery/start-check.ts';
 import { keepingLock } from './recovery/start-lock.ts';
@@ -207,7 +207,7 @@ export async function checkServer(wanted: ServerOptions) {
     // Only a running member knows whether logins are on.
     io.log.warn(`the start is refused unless logins are on: ${publicHostRefusal(publicHost)}`);
   }
-  if (config.dataDir !== null) await reportNestedData(io, config.dataDir);
+  if (config.dataDir !== null) await reportKeptData(io, config.dataDir);
   return { name: config.name, dataDir: config.dataDir, start: start.type };
 }
 
@@ -281,7 +281,7 @@ interface Parts {
 
 /** Reports problems now, before the member waits for a majority. */
 async function checkPlaces(config: ServerConfig, io: Io): Promise<void> {
-  if (config.dataDir !== null) await reportNestedData(io, config.dataDir);
+  if (config.dataDir !== null) await reportKeptData(io, config.dataDir);
   const places = [...config.listenClients, ...config.listenMore, ...config.listenMetrics];
   await checkPorts(places);
   if (config.isEmpty) await checkPorts(config.listenPeers);

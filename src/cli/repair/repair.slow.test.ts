@@ -110,7 +110,6 @@ test('a survivor becomes the cluster, keeps its earlier data, and the others joi
   for (const name of ['m2', 'm3']) await refill(name, 'm1');
   await members.haveVoters('m1', 'm2', 'm3');
   expect(await members.read()).toBe('xy');
-  expect(members.lines.filter((line) => line.includes('taken for empty'))).toEqual([]);
   expect((await repair('m2')).said).toContain('Nothing needs a repair');
   expect(await valueIn('m3', keptIn('m3')[0] ?? '')).toBe('x');
 });

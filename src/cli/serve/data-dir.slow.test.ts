@@ -5,6 +5,7 @@ import {
   mkdirSync,
   mkdtempSync,
   readdirSync,
+  renameSync,
   rmSync,
   statSync,
   writeFileSync,
@@ -194,12 +195,11 @@ describe('a directory in another layout', () => {
     await makeMember(dataDir);
   });
 
-  test('is warned of, if the data is one level deeper', async () => {
+  test('is refused if the data is one level deeper, until that is marked as old', async () => {
     await makeMember(dataDir);
-    const lines: string[] = [];
-    const warn = (line: string): void => void lines.push(line);
-    const log = { debug() {}, info() {}, warn, error: warn };
-    await (await startServer({ dataDir: root, ...LISTEN, log })).close();
-    expect(lines).toContainEqual(expect.stringMatching(/^--data-dir: .*\/data' holds a member/));
+    await expect(makeMember(root)).rejects.toThrow(/^--data-dir: .*\/data' holds a member/);
+    expect(readdirSync(root)).toEqual(['data']);
+    renameSync(dataDir, `${dataDir}.old`);
+    await makeMember(root);
   });
 });

@@ -63,7 +63,8 @@ const SILENT =
   `${advise('addJoin', { url: 'URL' })}. To begin a new one, stop its members and empty ` +
   'this directory';
 
-const SOLE_LOSS =
+/** The advice for a sole member that finds only its list of members. */
+export const SOLE_LOSS =
   `this sole member has lost its log and its state: ${advise('restoreBackup', {})}. ` +
   'To begin without data, empty the directory instead';
 

@@ -1,8 +1,7 @@
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, symlinkSync } from 'node:fs';
 import { join, parse, sep } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Clerk } from '../../client/index.ts';
-import { silentLog } from '../../io/index.ts';
 import { realTmpdir } from '../../io/testing/files.ts';
 import { slow } from '../../io/testing/tiers.ts';
 import { type ServerOptions, startServer } from '../index.ts';
@@ -95,14 +94,13 @@ slow('a new name that leads to an empty default directory is refused', async () 
   expect([await read('default.quorate'), await read('n.quorate')]).toEqual(['v', null]);
 });
 
-slow('a sole member warns if it starts empty where it has run before', async () => {
-  const warnings: string[] = [];
-  const log = { ...silentLog, warn: (line: string) => void warnings.push(line) };
-  const losses = (): string[] => warnings.filter((line) => line.includes('has lost its log'));
-  await withMember('data', (clerk) => clerk.put('k', 'v'), { log });
-  await withMember('data', (clerk) => clerk.get('k'), { log });
-  expect(losses()).toEqual([]);
-  for (const folder of ['wal', 'state']) rmSync(join('data', folder), { recursive: true });
-  await withMember('data', (clerk) => clerk.get('k'), { log });
-  expect(losses()).toEqual([expect.stringContaining('restore a backup')]);
+slow('a sole member without log and state starts only in an emptied directory', async () => {
+  const read = () => withMember('data', (clerk) => clerk.get('k'));
+  await withMember('data', (clerk) => clerk.put('k', 'v'));
+  for (const folder of ['wal', 'state']) renameSync(join('data', folder), folder);
+  await expect(read()).rejects.toThrow(/has lost its log and its state: restore a backup/);
+  for (const folder of ['wal', 'state']) renameSync(folder, join('data', folder));
+  expect(await read()).toBe('v');
+  for (const name of readdirSync('data')) rmSync(join('data', name), { recursive: true });
+  expect(await read()).toBeNull();
 });

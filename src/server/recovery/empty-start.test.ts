@@ -1,9 +1,11 @@
 import { expect, test, vi } from 'vitest';
 import { encodeMembers, type KnownMembers } from '../../api/index.ts';
 import { silentLog, systemClock } from '../../io/index.ts';
+import type { Membership } from '../../member/index.ts';
 import * as search from '../../member/seeking/seek.ts';
 import * as links from '../member/peer-links.ts';
 import * as joining from '../membership/join.ts';
+import * as file from '../membership/members-file.ts';
 import { type StartParts, startEmpty } from './empty-start.ts';
 
 /* Mocks give all answers, so nothing is dialed. */
@@ -31,4 +33,23 @@ test.each([
     io: { log: silentLog, clock: systemClock },
   } as unknown as StartParts;
   expect(await startEmpty(parts, async () => {})).toEqual(counts ? known : 'locked');
+});
+
+test.each([
+  ['has run in this directory', true, 1, false],
+  ['is new', false, 1, true],
+  ['has peers that can refill it', true, 3, true],
+])('an empty member that %s opens only if it loses no data', async (_, hasRun, size, opens) => {
+  const membership = { memberId: 1n, members: new Array(size) } as unknown as Membership;
+  using _note = vi.spyOn(file, 'readNote').mockResolvedValue(hasRun ? membership : null);
+  using _seek = vi
+    .spyOn(search, 'seek')
+    .mockImplementation(async ({ open }) => await open({ membership } as search.Opening));
+  const parts = {
+    options: {},
+    config: { dataDir: 'data', name: 'a', membership, peers: [], listenClients: [] },
+    io: { log: silentLog, clock: systemClock },
+  } as unknown as StartParts;
+  const started = startEmpty(parts, async () => 'open').catch(String);
+  expect(await started).toMatch(opens ? 'open' : 'has lost its log and its state');
 });

@@ -1,14 +1,16 @@
 import { advise } from '../../advice/index.ts';
 import { type Disk, DiskError, type Io } from '../../io/index.ts';
 import { ConfigError } from '../../member/index.ts';
-import { KEPT_PREFIX, RESTORE_MARK, STAGING_FOLDER } from '../base/directory-entries.ts';
+import { DISCARD_FILE, entryOf, KEPT_PREFIX, RESTORE_MARK } from '../base/directory-entries.ts';
 import { namesIn } from '../membership/members-file.ts';
 import { partOf } from '../snapshots/restore-folder.ts';
 
 /** The file in which `quorate local` keeps the ports of its members. */
 export const LOCAL_FILE = 'local.json';
-/** Entries that are examined for a nested member. The warning is best effort. */
+/** Entries that are examined for a nested member. */
 const LOOKS_MAX = 32;
+/** Marks data that the operator has moved aside, because they cannot leave a mounted volume. */
+const UNUSED_SUFFIX = '.old';
 
 const RESTORE_AGAIN = advise('restoreAgain', {});
 
@@ -71,23 +73,30 @@ export async function keptDataText(disk: Disk, directory: string): Promise<strin
   return kept === undefined ? '' : `; earlier data are in its folder ${kept}, so keep that`;
 }
 
-/** Names the data in folders of the directory, which the member does not use. @throws DiskError */
-export async function reportNestedData(
+/** Names the folders in which repairs have kept data. @throws DiskError */
+export async function reportKeptData(
   { disk, log }: Pick<Io, 'disk' | 'log'>,
   directory: string,
 ): Promise<void> {
   const kept = (await namesIn(disk, directory)).filter((name) => name.startsWith(KEPT_PREFIX));
-  if (kept.length > 0) {
-    const said = 'these folders hold the data from before a repair: delete them when all is well';
-    log.info(said, { directory, folders: kept });
-  }
-  if ((await layoutOf(disk, directory)) !== null) return;
-  const nested = await nestedMember(disk, directory);
+  if (kept.length === 0) return;
+  const said = 'these folders hold the data from before a repair: delete them when all is well';
+  log.info(said, { directory, folders: kept });
+}
+
+/**
+ * Refuses the first start in a directory whose folder holds a member, because the path is probably
+ * one level too high.
+ * @throws ConfigError; DiskError when the directory cannot be read.
+ */
+export async function refuseNestedData(disk: Disk, directory: string): Promise<void> {
+  const names = await namesIn(disk, directory);
+  if (names.some((name) => entryOf(name)?.isData || name === DISCARD_FILE)) return;
+  const nested = await nestedMember(disk, directory, names);
   if (nested === null) return;
-  // Only a warning, because old data on a mounted volume is often moved aside into a folder.
-  log.warn(
-    `--data-dir: '${directory}' is taken for empty, but '${nested}' holds a member: ` +
-      'to use that data, stop this member and name that directory',
+  throw new ConfigError(
+    `--data-dir: '${directory}' has no data, but '${nested}' holds a member: name that ` +
+      `directory, or rename it to '${nested}${UNUSED_SUFFIX}' to begin empty`,
   );
 }
 
@@ -108,9 +117,9 @@ async function unfinishedBeside(disk: Disk, directory: string): Promise<ConfigEr
   );
 }
 
-async function nestedMember(disk: Disk, directory: string): Promise<string | null> {
-  for (const name of (await namesIn(disk, directory)).slice(0, LOOKS_MAX)) {
-    if (name.startsWith(KEPT_PREFIX) || name === STAGING_FOLDER) continue;
+async function nestedMember(disk: Disk, directory: string, names: readonly string[]) {
+  for (const name of names.slice(0, LOOKS_MAX)) {
+    if (entryOf(name) !== null || name.endsWith(UNUSED_SUFFIX)) continue;
     const path = `${directory}/${name}`;
     try {
       if ((await layoutOf(disk, path)) === 'member') return path;

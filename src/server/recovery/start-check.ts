@@ -16,7 +16,7 @@ import {
 import { readFinding } from '../../wal/index.ts';
 import { lostFilesError, lostFilesWarning } from '../member/rescue.ts';
 import { isDiscarded, namesIn, readMembership } from '../membership/members-file.ts';
-import { foreignDataError } from './foreign-data.ts';
+import { foreignDataError, refuseNestedData } from './foreign-data.ts';
 
 /* Connects `planStart` to the directory of a key/value member, and puts its refusals into words. */
 
@@ -52,6 +52,7 @@ export async function checkStart(
   const { saved } = facts;
   const plan = planStart(facts, options);
   if (plan.type === 'refuse') throw refusalOf(plan.reason, facts, dataDir ?? '');
+  if (dataDir !== null) await refuseNestedData(disk, dataDir);
   if (!plan.mayBootstrap && saved !== null) log.warn(lostFilesWarning(saved));
   return { ...plan, saved };
 }
