@@ -131,8 +131,7 @@ test('an ignored item does not make the next one run twice', async () => {
   expect((await counted(8, add, world)).calls).toEqual(upTo(8));
 });
 
-test('a function that ignores an item in its second run causes a warning', async () => {
-  using warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+test('a function that remembers an item fails before it loses that item', async () => {
   const [world, seen] = [new BatchWorld(), new Set<number>()];
   const write: Write = async (item, tx) => {
     if (seen.has(item)) return;
@@ -140,8 +139,42 @@ test('a function that ignores an item in its second run causes a warning', async
     append(await tx.get('k'), tx);
     world.put('k');
   };
-  await counted(1, write, world);
-  expect(warned.mock.calls.map(([said]) => said).join()).toContain('item 0 has run again without');
+  await expect(counted(1, write, world)).rejects.toThrow(/item 0: its writes were not committed/);
+  expect(await world.run((await world.clerk()).get('batch/b'))).toBeNull();
+});
+
+test.each(['tx', 'the clerk'])(
+  'a function may skip an item after a conflict, if it has read with %s',
+  async (reader) => {
+    using _warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+    const world = new BatchWorld();
+    const clerk = await world.clerk();
+    const write: Write = async (_, tx) => {
+      if ((await (reader === 'tx' ? tx.get('k') : clerk.get('k'))) !== null) return;
+      tx.require({ key: 'k', version: 0 });
+      tx.put('k', 'mine');
+      world.put('k');
+    };
+    expect((await counted(1, write, world)).calls).toEqual([0, 0]);
+  },
+);
+
+test('a migration may skip a key that somebody else has converted meanwhile', async () => {
+  const world = new BatchWorld();
+  const clerk = await world.clerk();
+  await world.run(clerk.put('u/a', 'old'));
+  const migration = batch(
+    clerk,
+    'b',
+    clerk.scan({ prefix: 'u/' }),
+    ({ key, value }, tx) => {
+      if (value !== 'old') return;
+      tx.put(key, 'new');
+      world.put(key);
+    },
+    { itemKey: ({ key }) => key },
+  );
+  expect(await world.run(migration)).toMatchObject({ done: 1 });
 });
 
 test("a passing refusal of the function's own request is tried again", async () => {
