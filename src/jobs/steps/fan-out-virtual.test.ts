@@ -7,6 +7,7 @@ import {
   type JobHandler,
   type JobRun,
   queue,
+  race,
 } from '../../recipes/index.ts';
 import { countChildren } from '../actions/children.ts';
 import { Keys, orderOf } from '../format/index.ts';
@@ -171,11 +172,52 @@ test('a parent that has lost its job adds no more children', () =>
     expect([ready < 500, (await parts.counts()).ready]).toEqual([true, ready]);
   }));
 
-test('a handler that ends before all children are added causes a warning', () =>
+test('a forgotten await fails the job, and a retry starts the other children', () =>
+  withJob(async (scene) => {
+    let isMended = false;
+    scene.work(async (_, run) => {
+      await race(run, 'before', { won: run.sleep('won', 0), lost: run.waitFor('lost') });
+      const all = values(run, upTo(3), { pendingMax: 2 });
+      return isMended ? await all : void all.catch(() => {});
+    }, quiet);
+    expect(await scene.end()).toContain('only 2 of 3 children had started: await the call');
+    expect(warnings()).toBe('');
+    isMended = true;
+    scene.work(echo, {}, partsOf(scene));
+    await scene.jobs.retry('a');
+    expect(await scene.end()).toEqual(upTo(3));
+  }));
+
+const wide = (run: JobRun, pendingMax = 2) =>
+  fanOut(run, 'all', upTo(3), { queue: 'parts', pendingMax });
+
+test.each<[string, (run: JobRun) => unknown]>([
+  ['has started all children', (run) => void wide(run, 3)],
+  ['has lost a race', (run) => race(run, 'r', { all: wide(run), late: run.sleep('s', 99) })],
+  ['is inside a loser', (run) => race(run, 'r', { all: () => wide(run), late: wait(99) })],
+  ['has lost a Promise.race', (run) => Promise.race([wide(run), run.sleep('s', 99)])],
+  ['is inside its loser', (run) => Promise.race([wide(run).then(String), run.sleep('s', 99)])],
+  ['has lost in a step', (run) => run.step('s', () => Promise.race([wide(run), wait(99)]))],
+  [
+    'ran beside a failed step',
+    (run) => Promise.all([wide(run), run.step('s', down, { attempts: 1 })]).catch(() => {}),
+  ],
+])('a handler may return if its fanOut %s', (_, begin) =>
   withJob(async ({ work, end }) => {
-    work((_, run) => void fanOut(run, 'all', upTo(3), { queue: 'parts', pendingMax: 2 }));
-    await end();
-    expect(warnings()).toContain('had started 2 of 3 children');
+    work((_job, run) => Promise.resolve(begin(run)).then(() => 'done'), quiet);
+    expect(await end()).toBe('done');
+  }),
+);
+
+test('a handler may return retryAfter beside its fanOut', () =>
+  withJob(async (scene) => {
+    scene.work((job, run) => {
+      const all = values(run, upTo(3), { pendingMax: 2 });
+      all.catch(() => {});
+      return job.run === 1 ? run.retryAfter(99) : all;
+    }, quiet);
+    await wait(500).then(() => void scene.work(echo, {}, partsOf(scene)));
+    expect(await scene.end()).toEqual(upTo(3));
   }));
 
 test("a parent's retry runs only the children that have not succeeded", () =>

@@ -33,6 +33,7 @@ import { checkGroup } from './child-groups.ts';
 import { putEvent } from './events.ts';
 import { FanOutItems, type Pairing, UNCHANGED } from './fan-out-items.ts';
 import { FanOutLog } from './fan-out-log.ts';
+import type { RaceGuard } from './race-guard.ts';
 import { isWaived, toForce, withCheck } from './replay-check.ts';
 import type { AwaitedEnds, Waits } from './waits.ts';
 
@@ -55,6 +56,10 @@ interface FanOutCall extends ParentsCall {
   readonly options: FanOutOptions;
   readonly admission: Admission;
   readonly waits: Waits;
+  readonly key: string;
+  readonly guard: RaceGuard;
+  /** The calls of this run that have begun to add children. */
+  readonly fanOuts: Set<FanOut>;
   /** True once the handler has failed. */
   readonly hasThrown: () => boolean;
   /** Resolves when new work may begin. */
@@ -92,6 +97,7 @@ export class FanOut {
   #readFromMs: number;
   /** All events up to this revision are collected. */
   #revision = 0;
+  #log: FanOutLog | null = null;
 
   /** @throws KvError INVALID_ARGUMENT for children that could never start. */
   constructor(call: Call, given: FanOutCall) {
@@ -123,12 +129,28 @@ export class FanOut {
     return { row, results: await admission.untimed(this.#results()) };
   }
 
+  /**
+   * Fails the job if a forgotten `await` would lose items. Call it when the handler has returned,
+   * and no call is at work. The loser of a race may leave items, and a step may hide a race.
+   */
+  refuseIfForgotten(): void {
+    const { store, guard, key, isNested } = this.#given;
+    const { next = 0, total = 0 } = this.#log?.state ?? {};
+    if (next === total || isNested || store.branches.mayContain(key) || guard.mayContain(key))
+      return;
+    const said = `the handler has returned after only ${next} of ${total} children had started`;
+    const advice = 'await the call, or give it to race if it may end early. Then retry the job';
+    this.#call.interrupt(this.#invalid(`${said}: ${advice}`));
+  }
+
   async #untilEnded(): Promise<FanOutLog> {
     const { store, admission, waits, begin, wait } = this.#given;
     const row = store.row('retries', this.#given.name);
     if (row?.startedMs === undefined) await begin();
     // The children may have ended before a rival's time, so that rival waits for this read.
     const log = await admission.untimed(row ? waits.holdDuring(this.#resume()) : this.#create());
+    this.#log = log;
+    this.#given.fanOuts.add(this);
     for (;;) {
       const { next, total, pending, failed, reopenedMs } = log.state;
       if (next === total && pending.length === 0) {
@@ -146,10 +168,10 @@ export class FanOut {
     return log;
   }
 
-  /** A forgotten `await` must not lose items in silence. */
+  /** After a race or an error, the items that are left may be intended or forgotten. */
   #giveUp({ state: { next, total } }: FanOutLog, error: unknown): never {
     const { admission, what } = this.#given;
-    if (admission.hasReturned && next < total)
+    if (admission.hasReturned && next < total && !this.#call.stop.signal.aborted)
       warn(this.#job, `the handler ended after ${what} had started ${next} of ${total} children`);
     throw error;
   }

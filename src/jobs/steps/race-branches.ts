@@ -53,6 +53,8 @@ export class RaceBranches {
   readonly #keys = new WeakMap<object, string>();
   /** The calls that have ended, each with the number of those before it. */
   readonly #ended = new Map<string, number>();
+  /** The calls that are themselves a branch. */
+  readonly #raced = new Set<string>();
   #isClosed = false;
 
   /** Call it for each call of the handler, with the promise that the handler gets. */
@@ -90,12 +92,18 @@ export class RaceBranches {
     for (const [name, branch] of entries) {
       const own = calls.get(name);
       const keys = own === undefined ? [] : [own];
+      if (own !== undefined) this.#raced.add(own);
       made.set(name, keys);
       branches.set(name, this.#run(branch, keys));
     }
     const openCallsOf = (name: string): string[] =>
       made.get(name)?.filter((key) => !this.#ended.has(key)) ?? [];
     return { branches, calls, openCallsOf };
+  }
+
+  /** True if this unfinished call may belong to a branch. */
+  mayContain(key: string): boolean {
+    return this.atWork > 0 || this.#raced.has(key);
   }
 
   close(): void {

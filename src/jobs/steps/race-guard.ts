@@ -86,6 +86,8 @@ export class RaceGuard {
   readonly #errors = new Map<string, unknown>();
   /** The first end of each size and winner among the races without calls, until it is judged. */
   readonly #foreign = new Map<string, Held['end']>();
+  /** The branches that have not ended, each with its key if it is itself a call. */
+  readonly #openBranches = new Set<{ readonly key: string | undefined }>();
   #held: Held[] = [];
   #onCertain: (() => void)[] = [];
   #isClosed = false;
@@ -109,6 +111,11 @@ export class RaceGuard {
     return this.#openRaces.size === 0 && !this.isHolding;
   }
 
+  /** True if this unfinished call may belong to a branch. */
+  mayContain(call: string): boolean {
+    return this.#openBranches.values().some(({ key = call }) => key === call);
+  }
+
   /** The branches that the real function gets in place of these. */
   *watch(kind: RaceKind, branches: Iterable<unknown>, isNamed = false): Generator<unknown> {
     const deliveries = this.#owner.parts()?.store.order.deliveries ?? 0;
@@ -125,15 +132,20 @@ export class RaceGuard {
       if (index === 0) this.#openRaces.add(race);
       const key = this.#owner.parts()?.store.branches.keyOf(branch);
       if (key !== undefined) race.calls.push(key);
+      const open = { key };
+      if (!isNamed) this.#openBranches.add(open);
       yield new Promise((resolve, reject) => {
         const onError = (error: unknown): void => {
+          this.#openBranches.delete(open);
           const failure = failedStepsOf(error).length > 0 ? null : { error };
           if (kind === 'race') return this.#noteEnd(race, index, failure, () => reject(error));
           if (++failures === race.branches) this.#close(race);
           reject(error);
         };
-        const onValue = (value: unknown): void =>
+        const onValue = (value: unknown): void => {
+          this.#openBranches.delete(open);
           this.#noteEnd(race, index, null, () => resolve(value));
+        };
         Promise.resolve(branch).then(onValue, onError);
       });
     }

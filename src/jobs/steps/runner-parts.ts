@@ -1,6 +1,7 @@
 import { Admission } from './admission.ts';
 import { type Call, CheckpointStore } from './checkpoint-store.ts';
 import { Siblings } from './child.ts';
+import type { FanOut } from './fan-out.ts';
 import type { Outcome } from './race-branches.ts';
 import type { RaceGuard } from './race-guard.ts';
 import { SeenFailures } from './seen-failures.ts';
@@ -22,6 +23,7 @@ export interface Parts {
   /** An outer step's next attempt joins its inner ones, which may still run. */
   readonly nested: Map<string, Promise<Outcome>>;
   readonly running: Set<StepScope>;
+  readonly fanOuts: Set<FanOut>;
 }
 
 /** `isBusy` tells if a step, or a call of the store, is running. */
@@ -48,5 +50,6 @@ export function makeParts(call: Call, guard: RaceGuard, isBusy: () => boolean): 
     used: new Map(),
     nested: new Map(),
     running: new Set(),
+    fanOuts: new Set(),
   };
 }

@@ -83,6 +83,8 @@ export class StepRunner {
   #guard: RaceGuard | null = null;
   /** True if the handler has failed, and its other branches may still undo their work. */
   #isUnwinding = false;
+  /** True once a call has given the handler an error, which may have ended a `Promise.all`. */
+  #hasRejected = false;
 
   constructor(call: Call) {
     this.#call = call;
@@ -113,11 +115,13 @@ export class StepRunner {
       this.#observed = observation.begin((kind, branches) =>
         this.#isInStep ? branches : this.#madeGuard().watch(kind, branches),
       );
+    let isComplete = false;
     try {
       const result = await (this.#observed === null ? handler() : this.#observed.run(handler));
       if (this.#guard !== null) await this.#untilCertain(this.#guard);
       if (this.#observed !== null) observation.noteReturn(taken.job);
       this.#noteReturn(null);
+      isComplete = !(result instanceof Postponement);
       return result;
     } catch (error) {
       this.#noteReturn({ error });
@@ -133,6 +137,9 @@ export class StepRunner {
         if (this.#isUnwinding) await this.#call.scheduler.turn();
       }
       this.#isClosed = true;
+      // A race that is not observed looks like a forgotten `await`.
+      if (isComplete && this.#observed !== null && !this.#hasRejected)
+        for (const call of this.#parts?.fanOuts ?? []) call.refuseIfForgotten();
       // A handler may report its progress without awaiting that, and throw at once.
       if (this.#answer !== null) await this.#answer;
     }
@@ -285,6 +292,7 @@ export class StepRunner {
         return await this.#abandon(around, error);
       }
       this.#outcomes++;
+      this.#hasRejected ||= 'error' in outcome;
       if ('error' in outcome) throw outcome.error;
       return outcome.value;
     };
