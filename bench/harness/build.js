@@ -30,3 +30,12 @@ export async function loadStorage() {
     server: await load('server'),
   };
 }
+
+/** Loads the steps of the state machine's queue, which no public call sends. */
+export async function loadMoves() {
+  /** @type {typeof import('../../src/api/index.ts')} */
+  const { MOVES, READ_JOBS } = await load('api');
+  /** @type {typeof import('../../src/client/queue-steps.ts')} */
+  const steps = await import(new URL('../../dist/client/queue-steps.js', import.meta.url).href);
+  return { MOVES, READ_JOBS, ...steps };
+}

@@ -16,7 +16,7 @@ import type { ValueAs } from './text.ts';
  * public types, so they travel under a symbol.
  */
 
-const OF_QUEUE = Symbol('quorate.ofQueue');
+const OF_QUEUE = Symbol.for('quorate.ofQueue');
 
 export function queueStep(step: JobsStep | ReadJobs): Step {
   return Object.assign({ txn: {} }, { [OF_QUEUE]: step });

@@ -51,7 +51,7 @@ export class OpenQueues {
       const result = executeMove(queue, move);
       for (const job of result.jobs) this.#mvcc.spendBytes(bytesOfRecord(job));
       this.#count(move.type === 'tick' ? JOB_LIMITS.jobsMax : result.jobs.length);
-      if (queue.journal.length > JOB_LIMITS.journalBytesMax) throw tooMuch();
+      if (queue.journalBytes > JOB_LIMITS.journalBytesMax) throw tooMuch();
       return result;
     });
     return { type: 'jobs', revision: this.#mvcc.visibleRevision, results };
@@ -74,7 +74,7 @@ export class OpenQueues {
     }
     for (const queue of this.#queues.values()) {
       for (const [name, value] of queue.newEvents) this.#put(stepKeyOf(queue.root, name), value);
-      if (queue.hasMoved) this.#put(journalKeyOf(queue.root), queue.journal.view());
+      if (queue.hasMoved) this.#put(journalKeyOf(queue.root), queue.journal);
     }
     this.#attachSteps();
   }

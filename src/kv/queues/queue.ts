@@ -64,7 +64,6 @@ export class Queue {
   readonly rootText: string;
   readonly context: QueueContext;
   readonly head: Head;
-  readonly journal = new ByteWriter(1024);
   /** True once a job has got the command's revision. Only the journal makes that revision. */
   hasMoved = false;
   /** The ordinary keys that the command must write or delete, after the prefix of all steps. */
@@ -82,6 +81,8 @@ export class Queue {
   readonly #keys = new Map<string, Deduplication>();
   readonly #lists: Partial<Record<ListName, List>> = {};
   #addedBytes = 0;
+  /** Null before its first line. A step's commit only checks a fence, and must stay cheap. */
+  #journal: ByteWriter | null = null;
 
   constructor(context: QueueContext, root: Uint8Array) {
     this.context = context;
@@ -241,9 +242,18 @@ export class Queue {
 
   // ── results ──────────────────────────────────────────────────────────────────────────────────
 
+  get journal(): Uint8Array {
+    return this.#journal?.view() ?? EMPTY_BYTES;
+  }
+
+  get journalBytes(): number {
+    return this.#journal?.length ?? 0;
+  }
+
   /** Tells the listeners of a change of the job's status. */
   note(change: JournalLine['change'], { id, status }: Job): void {
-    const { journal } = this;
+    this.#journal ??= new ByteWriter(4096);
+    const journal = this.#journal;
     journal.u8(JOB_CHANGES.indexOf(change));
     writeText(journal, id);
     journal.bytes(change === 'removed' || change === 'expired' ? EMPTY_BYTES : status);
