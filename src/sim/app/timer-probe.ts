@@ -43,8 +43,8 @@ export function timerProblem(): string | null {
   for (const [name, { create, fields }] of Object.entries(PROBES)) {
     const shown: Record<string, unknown>[] = [];
     const hook = createHook({
-      init(_id, type, _trigger, resource) {
-        if (type === 'PROMISE') return;
+      trackPromises: false,
+      init(_id, _type, _trigger, resource) {
         shown.push({ ...resource });
         if (Object(resource)._idleTimeout === DELAY_MS) Object(resource)._idleTimeout = CHANGED_MS;
       },

@@ -38,8 +38,9 @@ export const clearedImmediates = new WeakSet<object>();
 
 /** While it is enabled, timers that a simulated process creates are virtual. */
 export const timerHook = createHook({
+  // Tracking would slow every promise of the process, even after the simulation.
+  trackPromises: false,
   init(_id, type, _trigger, resource) {
-    if (type === 'PROMISE') return;
     const own = context.getStore();
     if (own === undefined || own.isOver) return;
     if (type === 'Timeout') takeTimeout(own, resource as Timeout);
