@@ -37,7 +37,7 @@ const PROJECTS = [
     isolate: true,
   },
   {
-    // `quorate/sim` hooks into the timers and promises of its process, which slows other tests.
+    // These run `quorate/sim`, and CI gives them a seed of their own.
     name: 'app',
     include: [
       '{src/sim/app,test/sim,test/shop}/**/*.test.ts',
@@ -73,9 +73,9 @@ function omittedTiers(): string[] {
   return Object.entries(TIERS).flatMap(([name, files]) => (chosen.includes(name) ? [] : files));
 }
 
-// Each project loads all modules anew, and only CI needs `computed` apart from `real`.
+// Each project loads all modules anew, and only CI needs these apart from `real`.
 const projects = PROJECTS.filter(
-  ({ name }) => name !== 'computed' || options.project !== undefined,
+  ({ name }) => !['app', 'computed'].includes(name) || options.project !== undefined,
 );
 
 const hasSlowTier = !omittedTiers().includes(TIERS.slow);
