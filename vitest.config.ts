@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { availableParallelism, totalmem } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { defineConfig, type Plugin } from 'vitest/config';
@@ -83,6 +84,16 @@ const hasSlowTier = !omittedTiers().includes(TIERS.slow);
 const workers = availableParallelism() + (hasSlowTier ? 0 : 1);
 /** Quick tests end before inlining has repaid the time of V8's compiler. */
 const QUICK_FLAGS = ['--no-turbo-inlining', '--min-semi-space-size=32', '--max-semi-space-size=32'];
+/**
+ * A member's start allocates buffers of many megabytes. Without this flag, V8 collects the whole
+ * heap after every few starts. A later V8 may drop the flag, and Node refuses an unknown one.
+ */
+const BUFFERS_FLAG = '--external-memory-accounted-in-global-limit';
+
+function quickFlags(): string[] {
+  const known = execFileSync(process.execPath, ['--v8-options'], { encoding: 'utf8' });
+  return known.includes(`${BUFFERS_FLAG} `) ? [...QUICK_FLAGS, BUFFERS_FLAG] : QUICK_FLAGS;
+}
 
 const SEEDED_FAST_CHECK = fileURLToPath(new URL('test/fast-check.ts', import.meta.url));
 
@@ -103,7 +114,7 @@ export default defineConfig({
     // Compiles src once: whole-process tests start the compiled command.
     globalSetup: ['test/global-setup.ts'],
     provide: { hasSlowTier },
-    execArgv: hasSlowTier ? [] : QUICK_FLAGS,
+    execArgv: hasSlowTier ? [] : quickFlags(),
     setupFiles: ['test/equal-bytes.ts'],
     // A run of everything prints only progress, failures and the summary.
     reporters: isFiltered ? ['default'] : ['minimal', progress()],
