@@ -5,6 +5,7 @@ import { defineConfig, type Plugin } from 'vitest/config';
 import { parseCLI } from 'vitest/node';
 import { plainExports } from './test/runner/plain-exports.ts';
 import { progress } from './test/runner/progress.ts';
+import { LongFirst } from './test/runner/sequencer.ts';
 
 /*
  * A file's name gives its tier. `npm test` runs the quick tier, and a filter searches all three.
@@ -115,6 +116,7 @@ export default defineConfig({
     globalSetup: ['test/global-setup.ts'],
     provide: { hasSlowTier },
     execArgv: hasSlowTier ? [] : quickFlags(),
+    sequence: { sequencer: LongFirst },
     setupFiles: ['test/equal-bytes.ts'],
     // A run of everything prints only progress, failures and the summary.
     reporters: isFiltered ? ['default'] : ['minimal', progress()],
