@@ -70,7 +70,9 @@ export function command(index: number, term: number, data: Uint8Array): Entry {
 
 /** `length` bytes that differ from entry to entry; none is zero. */
 export function filler(length: number, seed: number): Uint8Array {
-  return Uint8Array.from({ length }, (_, i) => ((i * 7 + seed * 13) % 255) + 1);
+  const bytes = new Uint8Array(length);
+  for (let i = 0; i < length; i++) bytes[i] = ((i * 7 + seed * 13) % 255) + 1;
+  return bytes;
 }
 
 /** A log's content in comparable form. */
