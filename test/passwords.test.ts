@@ -9,7 +9,7 @@ import { TestHost } from '../src/cli/testing/host.ts';
 import { Clerk } from '../src/client/index.ts';
 import { slow, some } from '../src/io/testing/tiers.ts';
 import { startServer } from '../src/server/index.ts';
-import { Members } from '../src/server/testing/members.ts';
+import { Members, NO_OLDER_CLUSTER } from '../src/server/testing/members.ts';
 
 /* Odd hashes, names and passwords at a real member with its data on disk, by the JSON gateway. */
 
@@ -32,7 +32,7 @@ function setHash(name: string, cost: string): Promise<Record<string, string>> {
 }
 
 beforeAll(async () => {
-  members = await Members.start(1, { bcryptCost: 4 });
+  members = await Members.start(1, { ...NO_OLDER_CLUSTER, bcryptCost: 4 });
   await members.server('m1').ready;
   await vi.waitUntil(async () => 'header' in (await call('auth/user/add', ROOT)), 60_000);
   await call('auth/user/add', { name: 'ann', password: 'first' });

@@ -6,14 +6,14 @@ import { assert } from '../../lib/index.ts';
 import { confOfVoters } from '../../member/index.ts';
 import { encodeBatch } from '../../replica/batch.ts';
 import { readMembership } from '../../server/internal.ts';
-import { Members } from '../../server/testing/members.ts';
+import { Members, NO_OLDER_CLUSTER } from '../../server/testing/members.ts';
 import { openWal, writeFinding } from '../../wal/index.ts';
 import { run } from '../program.ts';
 import { TestHost } from '../testing/host.ts';
 
 /** Two members have stopped. The log of m1 ends with a write that it does not know as committed. */
 async function lostMajority(): Promise<{ members: Members; first: number; last: number }> {
-  const members = await Members.start(2);
+  const members = await Members.start(2, NO_OLDER_CLUSTER);
   onTestFinished(() => members.close());
   const write = (value: string) =>
     members.use(async (clerk) => (await clerk.put('k', value)).revision, ['m1']);

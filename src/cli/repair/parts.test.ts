@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { afterEach, expect, onTestFinished, test } from 'vitest';
 import { runBackup } from '../../backup/index.ts';
 import { slow } from '../../io/testing/tiers.ts';
-import { Members } from '../../server/testing/members.ts';
+import { Members, NO_OLDER_CLUSTER } from '../../server/testing/members.ts';
 import { run } from '../program.ts';
 import { TestHost } from '../testing/host.ts';
 
@@ -20,7 +20,7 @@ function copy(from: string, to: string, part = ''): void {
 }
 
 async function write(text: string): Promise<void> {
-  await members.start('a');
+  await members.start('a', NO_OLDER_CLUSTER);
   await members.use(async (clerk) => {
     for (const letter of text) await clerk.append('k', letter);
   });

@@ -2,6 +2,7 @@ import { afterEach, expect, test } from 'vitest';
 import { findFreePorts } from '../../cli/cluster/index.ts';
 import { type AccessChange, Clerk, changeAccess } from '../../client/index.ts';
 import { type Server, type ServerOptions, startServer } from '../index.ts';
+import { NO_OLDER_CLUSTER } from '../testing/members.ts';
 
 const PASSWORD = 'a long one';
 const ROOT = { user: 'root', password: PASSWORD };
@@ -27,7 +28,11 @@ async function start(options: ServerOptions): Promise<Server> {
 
 test('a new member joins a cluster with access control as a user with the role root', async () => {
   const [portA, portB] = await findFreePorts(2);
-  const a = await start({ name: 'a', listenPeerUrls: [`http://127.0.0.1:${portA}`] });
+  const a = await start({
+    ...NO_OLDER_CLUSTER,
+    name: 'a',
+    listenPeerUrls: [`http://127.0.0.1:${portA}`],
+  });
   await a.ready;
   const [endpoint = ''] = a.clientUrls;
   const changes: AccessChange[] = [

@@ -7,11 +7,11 @@ import { MemberChanges, type MemberChangesParts } from '../../member/changes/mem
 import type { Caller } from '../../transport/index.ts';
 import { changeRules } from '../member/on-core.ts';
 import { askCallerPorts, type StartParts } from '../recovery/empty-start.ts';
-import { Members } from '../testing/members.ts';
+import { Members, NO_OLDER_CLUSTER } from '../testing/members.ts';
 import { keepMembership, readMembership } from './members-file.ts';
 
 async function founder(): Promise<Members> {
-  const members = await Members.start(1);
+  const members = await Members.start(1, NO_OLDER_CLUSTER);
   onTestFinished(() => members.close());
   await members.server('m1').ready;
   return members;

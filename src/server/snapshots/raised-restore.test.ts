@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { run } from '../../cli/program.ts';
 import { TestHost } from '../../cli/testing/host.ts';
-import { Members } from '../testing/members.ts';
+import { Members, NO_OLDER_CLUSTER } from '../testing/members.ts';
 
 async function quorate(words: string[]): Promise<void> {
   const host = new TestHost();
@@ -9,7 +9,7 @@ async function quorate(words: string[]): Promise<void> {
 }
 
 test('a plain restore repeats no revision, keeps the history, and ends lost watches', async () => {
-  const members = await Members.start(1);
+  const members = await Members.start(1, NO_OLDER_CLUSTER);
   onTestFinished(() => members.close());
   const file = `${members.root}/a.snap`;
   const write = (value: string) =>
@@ -49,7 +49,7 @@ test('a plain restore repeats no revision, keeps the history, and ends lost watc
 });
 
 test("--force-new-cluster raises a sole member's revision, and keeps its history", async () => {
-  const members = await Members.start(1);
+  const members = await Members.start(1, NO_OLDER_CLUSTER);
   onTestFinished(() => members.close());
   const { revision } = await members.use((clerk) => clerk.put('k', 'old'));
   await members.stop('m1');

@@ -4,13 +4,23 @@ import { join } from 'node:path';
 import { expect, vi } from 'vitest';
 import { findFreePorts } from '../../cli/cluster/index.ts';
 import { Clerk, fetchMembers } from '../../client/index.ts';
-import type { Log, LogFields } from '../../io/index.ts';
+import { type Clock, type Log, type LogFields, systemClock } from '../../io/index.ts';
+import { CALLED_WITHIN_MS } from '../../transport/index.ts';
 import { type InitialMember, type Server, type ServerOptions, startServer } from '../index.ts';
 
 type Options = Partial<ServerOptions>;
 
 /** Short timeouts, so that elections take little of a test's time. */
 export const FAST = { heartbeatIntervalMs: 20, electionTimeoutMs: 200 };
+const hastyClock: Clock = {
+  ...systemClock,
+  setTimer: (delayMs, run) => systemClock.setTimer(delayMs === CALLED_WITHIN_MS ? 0 : delayMs, run),
+};
+/**
+ * An empty founder of one or two first listens for over a second, in case an older cluster calls.
+ * These options skip that wait, for a test that has no such cluster.
+ */
+export const NO_OLDER_CLUSTER = { io: { clock: hastyClock } };
 /** Only a hang reaches this limit. */
 const WITHIN = { timeout: 60_000 };
 
