@@ -83,6 +83,7 @@ export const CAMPAIGNS = [
       ...tests('src', 'api/codec bbolt/reader grpc/fuzz.slow lib/int-map'),
       ...tests('src/kv', 'counts fuzz model pauses read-cost sessions/histories'),
       ...tests('src/kv/compaction', 'sweep'),
+      ...tests('src/kv/queues', 'fuzz'),
       ...tests('src/kv/access', 'guard-cost permissions'),
       ...tests('src/store', 'draft durable-store.slow first-state.slow movable-store.slow'),
       ...tests('src/store', 'oversized.slow packing.slow snapshot.slow'),

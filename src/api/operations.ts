@@ -30,9 +30,9 @@ import {
  */
 
 /**
- * Keys that a step touches. A step that `fills` a range may create any key in it. One that `manages`
- * a range may share it with other steps, and checks their writes when it runs. `isRead`: the
- * answer tells of the keys even if it holds none of their values, by a count or a sum.
+ * Keys that a step touches. A step that `fills` a range may create any key in it. One that
+ * `manages` a range may share it with other steps, and checks their writes when it runs. `isRead`:
+ * the answer tells of the keys even if it holds none of their values, by a count or a sum.
  */
 export type KeyUse = { readonly isRead: boolean } & (
   | { readonly effect: 'sets'; readonly key: Uint8Array }

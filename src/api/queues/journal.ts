@@ -5,8 +5,8 @@ import type { ReadJobs } from './moves.ts';
 /*
  * The ordinary keys of a queue that its moves write.
  *
- * The *journal* is one key. Each command that changes jobs writes it once, with the changes of their
- * statuses. So a listener is a watch, and revisions and compaction keep their meaning for it.
+ * The *journal* is one key. Each command that changes jobs writes it once, with their new statuses.
+ * So a listener is a watch, and revisions and compaction keep their meaning for it.
  *
  *   journal   (change:u8 id:bytes status:bytes)*
  */

@@ -67,7 +67,7 @@ export interface AddJob extends JobFields {
   readonly type: 'add';
   /** The job stands in the lane of begun work, as a child does. */
   readonly isAhead: boolean;
-  /** The pending job with this deduplication key gets these data, or a successor if it has begun. */
+  /** The pending job of its deduplication key gets these data, or a successor if it has begun. */
   readonly replaces: boolean;
   /** A replaced job is due at most so long after its `addedMs`. Null for no limit. */
   readonly delayMsMax: number | null;

@@ -21,6 +21,7 @@ import {
   type TxnOperation,
   type TxnOperationResult,
 } from '../index.ts';
+import { arbQueueResult, arbQueueStep } from './queue-arbitraries.ts';
 
 /** Empty, short, and long enough that its length takes two bytes on the wire. */
 export const arbBytes: fc.Arbitrary<Uint8Array> = fc.oneof(
@@ -125,6 +126,7 @@ const arbCompare: fc.Arbitrary<Compare> = fc.record({
     }),
     fc.record({ target: fc.constant('value' as const), value: arbBytes }),
     fc.record({ target: fc.constant('lease' as const), value: arbId }),
+    fc.record({ target: fc.constant('job' as const), value: arbUint, id: arbBytes }),
   ),
 });
 
@@ -133,6 +135,7 @@ const arbStep: fc.Arbitrary<TxnOperation> = fc.oneof(
   arbAppend,
   arbDelete,
   arbRangeOperation,
+  arbQueueStep,
   withSome(
     { type: fc.constant('increment' as const), key: arbBytes, by: fc.maxSafeInteger() },
     { lease: arbLease, ttlMs: arbTtl },
@@ -283,6 +286,7 @@ const arbOperationResult: fc.Memo<TxnOperationResult> = fc.memo((depth) => {
       revision: arbUint,
       kvs: fc.array(arbKeyValue, { maxLength: 3 }),
     }),
+    arbQueueResult,
   ] as const;
   if (depth <= 1) return fc.oneof(...flat);
   const txn = fc.record({

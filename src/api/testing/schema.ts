@@ -75,6 +75,7 @@ type Body = { readonly type: string };
 
 /** An operation, query or result without its `type`, its parts translated. */
 function fieldsOf(body: Body): Plain {
+  if (body.type === 'jobs' || body.type === 'readJobs') return queuePlain(body);
   const { type: _type, range, order, bounds, ...rest } = body as Body & Partial<Range>;
   const fields: Plain = range === undefined ? { ...rest } : { ...rangeFields(range), ...rest };
   if (order !== undefined) fields['order'] = orderPlain(order);
@@ -98,6 +99,30 @@ function fieldsOf(body: Body): Plain {
   return message(fields, ['lastAnswer', 'answer']);
 }
 
+/** The prefix of each enum's names, and its default. */
+const QUEUE_ENUMS: Readonly<Record<string, readonly [prefix: string, initial: string]>> = {
+  keepHistory: ['KEEP_HISTORY', 'unset'],
+  outcome: ['JOB_OUTCOME', 'ok'],
+  list: ['JOB_LIST', 'all'],
+  state: ['JOB_STATE', 'ready'],
+  'end.state': ['JOB_END', 'done'],
+};
+
+/** A step of a queue, its result, or any message inside them. */
+function queuePlain({ type, ...rest }: Plain): Plain {
+  const translated = (name: string, value: unknown): unknown => {
+    const [prefix, initial] = QUEUE_ENUMS[`${type}.${name}`] ?? QUEUE_ENUMS[name] ?? [];
+    if (prefix !== undefined)
+      return value === initial ? null : `${prefix}_${constantCase(String(value))}`;
+    if (!Array.isArray(value) || ['ids', 'awaits', 'counts'].includes(name)) return value;
+    return value.map((item) =>
+      name === 'moves' ? { [item.type]: queuePlain(item) } : queuePlain(item),
+    );
+  };
+  const fields = Object.entries(rest).map(([name, value]) => [name, translated(name, value)]);
+  return message(Object.fromEntries(fields), ['delayMsMax']);
+}
+
 function oneof(body: Body): Plain {
   return { [body.type]: fieldsOf(body) };
 }
@@ -107,7 +132,10 @@ function comparePlain({ range, relation, operand }: Compare): Plain {
     {
       ...rangeFields(range),
       relation: relation === 'equal' ? null : constantCase(relation),
-      [operand.target]: operand.value,
+      [operand.target]:
+        operand.target === 'job'
+          ? message({ id: operand.id, value: operand.value })
+          : operand.value,
     },
     [operand.target],
   );

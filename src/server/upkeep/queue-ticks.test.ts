@@ -1,0 +1,81 @@
+import { beforeEach, expect, test } from 'vitest';
+import type { Operation } from '../../api/index.ts';
+import { ManualClock } from '../../io/testing/manual-clock.ts';
+import { QueueScene } from '../../kv/testing/queue-scene.ts';
+import { QueueTicks } from './queue-ticks.ts';
+
+const HOUR_MS = 3_600_000;
+
+let clock: ManualClock;
+let q: QueueScene;
+let ticks: QueueTicks;
+let sent: Operation['type'][];
+let [leads, refuses, wallAheadMs] = [true, false, 0];
+
+const wallMs = (): number => clock.wallMs() + wallAheadMs;
+
+beforeEach(() => {
+  [clock, q, sent] = [new ManualClock(), new QueueScene(), []];
+  [leads, refuses, wallAheadMs] = [true, false, 0];
+  const startMs = q.timeMs - clock.nowMs();
+  const logTimeMs = (): number => startMs + clock.nowMs();
+  ticks = new QueueTicks({
+    clock: Object.assign(Object.create(null), {
+      nowMs: () => clock.nowMs(),
+      setTimer: clock.setTimer.bind(clock),
+      wallMs,
+    }),
+    machine: () => q.machine,
+    leads: () => leads,
+    logTimeMs,
+    run(operation, done) {
+      sent.push(operation.type);
+      q.timeMs = logTimeMs();
+      if (!refuses) q.run(operation);
+      done(!refuses);
+    },
+  });
+});
+
+test('a job becomes ready at its time, with one tick, also if it is due before an earlier one', () => {
+  q.addAll('late', { dueMs: wallMs() + HOUR_MS });
+  ticks.look();
+  q.addAll('soon', { dueMs: wallMs() + 50 });
+  ticks.look();
+  clock.advance(49);
+  expect([q.states('soon'), sent]).toEqual(['delayed', []]);
+  clock.advance(10_000);
+  expect([q.states('soon late'), sent]).toEqual(['ready delayed', ['txn']]);
+});
+
+test('the leader notices within a second that its wall clock has jumped', () => {
+  q.addAll('a', { dueMs: wallMs() + HOUR_MS });
+  ticks.look();
+  wallAheadMs = HOUR_MS;
+  clock.advance(1_000);
+  expect(q.states('a')).toBe('ready');
+});
+
+test('a done job expires in an idle cluster, whose entries meanwhile keep log time', () => {
+  q.addAll('a');
+  q.on('a', 'end', { keepMs: 64_000 });
+  ticks.look();
+  clock.advance(32_000);
+  expect([q.states('a'), new Set(sent)]).toEqual(['done', new Set(['skip'])]);
+  clock.advance(33_000);
+  expect([q.states('a'), q.machine.queueTimes]).toEqual(['none', null]);
+});
+
+test('a follower sends no tick, and a refused one is repeated after a pause', () => {
+  q.addAll('a', { dueMs: 1 });
+  leads = false;
+  ticks.look();
+  clock.advance(5_000);
+  [leads, refuses] = [true, true];
+  ticks.look();
+  clock.advance(399);
+  expect(sent).toEqual(['txn', 'txn']);
+  refuses = false;
+  clock.advance(1);
+  expect(q.states('a')).toBe('ready');
+});
