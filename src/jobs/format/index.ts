@@ -66,6 +66,7 @@ export {
   type StoredEvent,
   type StoredOutcome,
   type StoredRace,
+  type StoredTimerWin,
   type StoredWait,
   startOf,
   storedEventOf,

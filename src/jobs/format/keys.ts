@@ -32,7 +32,7 @@ export const GUARDS = '.guards/';
  * The end of a `Promise.race`, the start of a step after a failure, or an operator's leave to go on
  * without one check.
  */
-export type GuardKind = 'decision' | 'start' | 'waiver';
+export type GuardKind = 'decision' | 'timer' | 'start' | 'waiver';
 
 export function guardName(kind: GuardKind, name: string): string {
   return `${kind}/${name}`;

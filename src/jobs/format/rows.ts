@@ -10,7 +10,7 @@ import { decode, type JobAddress } from './values.ts';
  *   .retries/NAME   StoredAttempts
  *   .waits/NAME     StoredWait of a `waitFor`
  *   .events/NAME    StoredEvent
- *   .guards/NAME    StoredDecision, StoredAttempts without attempts for a start, or StoredValue
+ *   .guards/NAME    StoredDecision, StoredTimerWin, StoredValue, or StoredAttempts for a start
  *                   without value for a waiver
  *   .data           StoredValue
  *
@@ -128,6 +128,17 @@ export interface StoredDecision {
   readonly openers?: readonly string[] | undefined;
 }
 
+/** The end of such a race before it had any call. See `../steps/timer-wins.ts`. */
+export interface StoredTimerWin extends Pick<StoredDecision, 'atMs' | 'winner' | 'branches'> {
+  /** The highest position that the handler had got when the race began. */
+  readonly position: number;
+  /** Its number among the races with this position, winner and size. */
+  readonly count: number;
+  readonly tookMs: number;
+  /** The first call that began its work afterwards, as `SECTIONS` and name. */
+  readonly next: string;
+}
+
 /** An event, the end of a child, or the timeout that came first. */
 export interface StoredEvent {
   /** Its arrival. */
@@ -160,7 +171,13 @@ export interface StoredError {
 /** A row that a call of a handler leaves, and that a replay reads. */
 export type StoredCall = StoredOutcome | StoredWait | StoredAttempts;
 export type StoredRow =
-  StoredCall | StoredRace | StoredDecision | StoredEvent | StoredChild | StoredValue;
+  | StoredCall
+  | StoredRace
+  | StoredDecision
+  | StoredTimerWin
+  | StoredEvent
+  | StoredChild
+  | StoredValue;
 
 /** The kind of row in each section of a job's keys. */
 export interface RowIn {

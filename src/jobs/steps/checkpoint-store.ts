@@ -16,6 +16,7 @@ import {
   type StoredCall,
   type StoredDecision,
   type StoredRace,
+  type StoredTimerWin,
 } from '../format/index.ts';
 import { ROW_BYTES } from '../records/depth.ts';
 import { QUEUE_LIMITS } from '../records/limits.ts';
@@ -66,6 +67,8 @@ export class CheckpointStore {
   readonly gaps: SkippedCalls;
   readonly missed: MissedFailures;
   readonly decisions = new Decisions(this);
+  /** Those of earlier runs, by key. */
+  readonly timerWins = new Map<string, StoredTimerWin>();
   readonly history = new CallHistory(this);
   readonly replay = new ReplayPosition(this);
   readonly branches = new RaceBranches();
@@ -228,6 +231,7 @@ export class CheckpointStore {
     const retries = this.keyOf('retries', '');
     const steps = this.keyOf('steps', '');
     const starts = this.guardKeyOf('start', '');
+    const timers = this.guardKeyOf('timer', '');
     const span = {
       prefix: context.keys.checkpointsOf(taken.job.id, null),
       from: this.keyAt(GUARDS),
@@ -239,6 +243,7 @@ export class CheckpointStore {
       if (!this.#isCall(key)) {
         if (key.startsWith(starts))
           this.missed.noteRow(steps + key.slice(starts.length), rowOf(context.keys, entry));
+        else if (key.startsWith(timers)) this.timerWins.set(key, rowOf(context.keys, entry));
         else if (this.#isGuard(key))
           this.decisions.noteRow(
             this.placeOf(key).slice(GUARDS.length),
@@ -260,6 +265,8 @@ export class CheckpointStore {
       if (isOutcome) outcomes.push({ key, modRevision, stored });
     }
     this.order.load(outcomes);
+    // A step that a `retry` has reopened must end after these wins.
+    for (const { position } of this.timerWins.values()) this.order.usePosition(position);
     this.decisions.load();
     this.missed.load();
   }

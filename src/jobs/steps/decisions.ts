@@ -15,6 +15,8 @@ export interface OpenRace {
   readonly depth: number;
   /** The outcomes that the handler had got when it began. */
   readonly deliveries: number;
+  /** The highest position among them. */
+  readonly position: number;
   /** The handler had just made a call, which a library's race rarely follows. */
   readonly followsCall: boolean;
   readonly startedMs: number;

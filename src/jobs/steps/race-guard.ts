@@ -6,6 +6,7 @@ import type { BranchEnd, Lack, OpenRace } from './decisions.ts';
 import type { RaceKind } from './promise-wrapper.ts';
 import { DECIDE_AGAIN, toForce, withCheck } from './replay-check.ts';
 import type { Parts } from './runner-parts.ts';
+import { TimerWins } from './timer-wins.ts';
 
 /*
  * Keeps the winner of each `Promise.race` and `Promise.any` in a handler. The order of outcomes is
@@ -23,7 +24,7 @@ import type { Parts } from './runner-parts.ts';
  * 4. A branch that no outcome has ended may belong to a library, such as the timeout of a query.
  *    It is held for only a second. The run is then *in doubt*: it replays, but begins nothing new
  *    and cannot complete its job, until the contradiction is gone. A race that ends before it has
- *    any call is not held at all, but leaves the same doubt.
+ *    any call is not held at all, but leaves the same doubt. timer-wins.ts keeps its winner.
  * 5. After a minute of a hold or a doubt, the attempt fails.
  */
 
@@ -57,6 +58,8 @@ interface Held {
   /** Null before the first look. */
   lack: Lack | null;
   timer: Timer | null;
+  /** Set once it has waited for a stored win of a timer. */
+  patience?: 'waits' | 'ended';
   /** Ends the task that keeps the run in memory. */
   endTask: () => void;
 }
@@ -88,6 +91,7 @@ export class RaceGuard {
   readonly #foreign = new Map<string, Held['end']>();
   /** The branches that have not ended, each with its key if it is itself a call. */
   readonly #openBranches = new Set<{ readonly key: string | undefined }>();
+  readonly #timerWins = new TimerWins();
   #held: Held[] = [];
   #onCertain: (() => void)[] = [];
   #isClosed = false;
@@ -118,10 +122,15 @@ export class RaceGuard {
 
   /** The branches that the real function gets in place of these. */
   *watch(kind: RaceKind, branches: Iterable<unknown>, isNamed = false): Generator<unknown> {
-    const deliveries = this.#owner.parts()?.store.order.deliveries ?? 0;
+    const { deliveries = 0, deliveredPosition = 0 } = this.#owner.parts()?.store.order ?? {};
     const followsCall = this.#callAt === deliveries;
     this.#callAt = null;
-    const place = { depth: this.#openRaces.size, deliveries, followsCall };
+    const place = {
+      depth: this.#openRaces.size,
+      deliveries,
+      position: deliveredPosition,
+      followsCall,
+    };
     const openers = this.#openers.slice(-OPENERS_MAX);
     const start = { ...place, startedMs: Date.now(), branches: 0, calls: [], openers };
     const race: Race = { ...start, isOver: false, isNew: true, isNamed };
@@ -162,6 +171,16 @@ export class RaceGuard {
     if (this.#openers.push(key) === 1) void Promise.resolve().then(() => (this.#openers = []));
     this.#callAt = deliveries;
     this.lookSoon();
+  }
+
+  /** Call it before `markHandled`, when the call with this key begins new work. */
+  noteWork(next: string): void {
+    const parts = this.#owner.parts();
+    if (parts === null) return;
+    for (const [key, row, failure] of this.#timerWins.take(parts.store, next)) {
+      parts.failures.noteRow(key, row);
+      if (failure !== null) this.#errors.set(key, failure.error);
+    }
   }
 
   /** Call it in the turn after each outcome. */
@@ -245,6 +264,7 @@ export class RaceGuard {
     const end = { race, index, ...outcome, ...how };
     if (parts === null || this.#call.stop.signal.aborted || !this.#mayHaveSteps(end, parts)) {
       parts?.store.decisions.noteForeign(end);
+      this.#timerWins.noteEnd(end, failure, true);
       const form = `${index} of ${race.branches}`;
       if (!this.#foreign.has(form)) this.#foreign.set(form, end);
       this.#close(race);
@@ -286,8 +306,9 @@ export class RaceGuard {
       // An earlier outcome of the replay may still end another branch.
       else if (verdict === 'decides' && (held === fresh ? waiting.has(race) : order.isReplaying))
         waiting.add(race);
-      else {
+      else if (verdict === 'repeats' || !this.#awaitsTimer(held, parts)) {
         if (verdict === 'decides' && !race.isNamed) this.#store(held, parts);
+        this.#timerWins.noteEnd(held.end, held.failure, false);
         this.#drop(held);
         this.#close(race);
         held.pass?.();
@@ -297,7 +318,36 @@ export class RaceGuard {
     if (!this.#isInDoubt) for (const resolve of this.#onCertain.splice(0)) resolve();
   }
 
+  /** True if this branch must wait for a timer that has won in an earlier run. */
+  #awaitsTimer(held: Held, { store }: Parts): boolean {
+    const { race, index, isDirect } = held.end;
+    const wins = this.#timerWins.pendingOf(store, race).map(([, win]) => win);
+    const isTimer = !isDirect && wins.some(({ winner }) => winner === index);
+    if (wins.length === 0 || isTimer || held.pass === null) return false;
+    if (held.patience === undefined) {
+      held.patience = 'waits';
+      held.timer?.cancel();
+      const waitMs = PATIENCE_MS + Math.max(...wins.map(({ tookMs }) => tookMs));
+      const { clock } = this.#call.context;
+      held.timer = clock.setTimer(waitMs, () => {
+        held.patience = 'ended';
+        // A decision from before a `retry` may hold the branch by now.
+        held.timer = clock.setTimer(PATIENCE_MS, () => this.#giveUp(held));
+        this.#look(null);
+      });
+    }
+    return held.patience === 'waits';
+  }
+
   #store({ end, failure }: Held, { store, failures }: Parts): void {
+    // A stored win of this timer is enough. A decision would need the loser's step in each run.
+    const hasRival = this.#held.some((it) => it.end.race === end.race && it.patience === 'waits');
+    const wins = hasRival ? this.#timerWins.pendingOf(store, end.race) : [];
+    const [repeated] = wins.find(([, { winner }]) => winner === end.index) ?? [];
+    if (repeated !== undefined) {
+      if (failure !== null) this.#errors.set(repeated, failure.error);
+      return;
+    }
     const [key, row] = store.decisions.rowFor(end) ?? [];
     if (key === undefined || row === undefined) return;
     failures.noteRow(key, row);
@@ -310,6 +360,7 @@ export class RaceGuard {
     const { promise, resolve } = Promise.withResolvers<void>();
     held.endTask = resolve;
     void this.#owner.busy(promise);
+    if (held.patience !== undefined) return;
     const awaitEnd = (): void => {
       held.timer = clock.setTimer(PATIENCE_MS + (held.lack?.tookMs ?? 0), () => this.#giveUp(held));
     };

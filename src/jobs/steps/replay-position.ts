@@ -52,6 +52,12 @@ export class ReplayPosition {
     this.#isLastOutcomeNew = isNew;
   }
 
+  /** True if this run has not made a stored call that began at this position or later. */
+  lacksCallAfter(position: number): boolean {
+    const isLater = (row: StoredCall): boolean => Number(row.seenPosition) >= position;
+    return this.#uncalled.values().some(isLater);
+  }
+
   /** True if an earlier run has begun a call after this outcome, and this run has not yet. */
   wasActedOn(key: string): boolean {
     const outcome = this.#store.get(key);

@@ -464,6 +464,7 @@ export class StepRunner {
       const doubt = guard.untilCertain();
       if (doubt !== null) await doubt.then(() => this.#checkOpen(request.what));
       row = { atMs: Date.now(), dueMs, isOver: false, isOptional: request.isNested || undefined };
+      guard.noteWork(key);
       if (!admission.hasReturned) await waits.holdDuring(failures.markHandled());
       await waits.holdDuring(store.put({ [key]: row }));
       store.hasProgress = true;
@@ -511,6 +512,7 @@ export class StepRunner {
     admission.noteAttempt(request);
     if (!isFirst) return;
     if (next === 'work' && !request.isNested) failures.noteStart(request.name);
+    guard.noteWork(key);
     await failures.markHandled();
   }
 

@@ -1,0 +1,76 @@
+import type { StoredTimerWin } from '../format/index.ts';
+import type { CheckpointStore } from './checkpoint-store.ts';
+import type { BranchEnd, OpenRace } from './decisions.ts';
+
+/*
+ * A timer can win a race before the other branch has called its step. That looks like a library's
+ * race, such as the time limit of a query. So it is no decision, and it never fails a job.
+ *
+ * 1. The win is stored before new work. A quick win of the first branch is not, because nearly all
+ *    queries end like that, and they must cost no write.
+ * 2. A stored win is *pending* while a replay has neither repeated it nor made the calls after it.
+ *    Another branch of a like race then waits for the timer. It wins if that does not end in time.
+ */
+
+const QUICK_MS = 250;
+/** A job stores so many wins, because a library may race in a loop. */
+const WINS_MAX = 100;
+
+type Failure = { readonly error: unknown } | null;
+
+interface Win {
+  readonly row: Omit<StoredTimerWin, 'next'>;
+  readonly failure: Failure;
+}
+
+/** The races of a job that have ended before they had any call. */
+export class TimerWins {
+  /** The number of this run's ends, by their position, winner and size. */
+  readonly #counts = new Map<string, number>();
+  /** This run's wins that no new work has followed yet, by name. */
+  readonly #fresh = new Map<string, Win>();
+  #taken = 0;
+
+  /** Call it for the end of each race. */
+  noteEnd({ race, index }: BranchEnd, failure: Failure, isForeign: boolean): void {
+    const { branches, position, startedMs } = race;
+    const atMs = Date.now();
+    const row = { atMs, winner: index, branches, position, tookMs: atMs - startedMs };
+    const count = this.#countOf(row) + 1;
+    this.#counts.set(formOf(row), count);
+    const mayBeTimer = isForeign && (index > 0 || row.tookMs >= QUICK_MS);
+    if (mayBeTimer && this.#fresh.size < WINS_MAX)
+      this.#fresh.set(`${formOf(row)}-${count}`, { row: { ...row, count }, failure });
+  }
+
+  /** The rows to store before the call with the key `next` begins its work. */
+  *take(store: CheckpointStore, next: string): Generator<[key: string, StoredTimerWin, Failure]> {
+    for (const [name, { row, failure }] of this.#fresh) {
+      const key = store.guardKeyOf('timer', name);
+      if (!store.rows.has(key) && store.timerWins.size + this.#taken++ < WINS_MAX)
+        yield [key, { ...row, next: store.placeOf(next) }, failure];
+    }
+    this.#fresh.clear();
+  }
+
+  /** The pending wins that may belong to this race, each with its key. */
+  pendingOf(store: CheckpointStore, race: OpenRace): [key: string, StoredTimerWin][] {
+    if (race.calls.length > 0) return [];
+    return [...store.timerWins].filter(([, win]) => {
+      const { branches, position, count, next } = win;
+      if (branches !== race.branches || position < race.position) return false;
+      if (this.#countOf(win) >= count) return false;
+      return !store.history.hasCalled(store.keyAt(next)) || store.replay.lacksCallAfter(position);
+    });
+  }
+
+  #countOf(win: Form): number {
+    return this.#counts.get(formOf(win)) ?? 0;
+  }
+}
+
+type Form = Pick<StoredTimerWin, 'position' | 'winner' | 'branches'>;
+
+function formOf({ position, winner, branches }: Form): string {
+  return `${position}-${winner}-${branches}`;
+}
