@@ -538,3 +538,10 @@ test("a library's race delays a parallel step only until a like race has got its
     }, QUIET);
     expect(await end()).toBe('road');
   }));
+
+test('the write of a decision does not keep a waiting job in memory', () =>
+  withJob(async ({ jobs, work }) => {
+    work((_, run) => Promise.race([ship(run)]).then(() => run.sleep('night', HOUR_MS)), QUIET);
+    await wait(150);
+    expect(await jobs.inspect('a')).toMatchObject({ state: 'delayed' });
+  }));

@@ -68,8 +68,8 @@ interface Held {
 export interface GuardOwner {
   /** Null until the handler calls a step. */
   readonly parts: () => Parts | null;
-  /** Keeps the run in memory during this task. */
-  readonly busy: (task: Promise<void>) => Promise<void>;
+  /** Keeps the run in memory during this task. With `wakesHandler`, the handler goes on after it. */
+  readonly busy: (task: Promise<void>, wakesHandler: boolean) => Promise<void>;
 }
 
 /** The races in one call of a handler. */
@@ -352,14 +352,15 @@ export class RaceGuard {
     if (key === undefined || row === undefined) return;
     failures.noteRow(key, row);
     if (failure !== null) this.#errors.set(key, failure.error);
-    else if (!end.isEarly) this.#owner.busy(failures.writeDecisions()).catch(this.#call.interrupt);
+    else if (!end.isEarly)
+      this.#owner.busy(failures.writeDecisions(), false).catch(this.#call.interrupt);
   }
 
   #hold(held: Held): void {
     const { clock } = this.#call.context;
     const { promise, resolve } = Promise.withResolvers<void>();
     held.endTask = resolve;
-    void this.#owner.busy(promise);
+    void this.#owner.busy(promise, true);
     if (held.patience !== undefined) return;
     const awaitEnd = (): void => {
       held.timer = clock.setTimer(PATIENCE_MS + (held.lack?.tookMs ?? 0), () => this.#giveUp(held));

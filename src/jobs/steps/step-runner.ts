@@ -321,7 +321,7 @@ export class StepRunner {
   }
 
   #madeGuard(): RaceGuard {
-    const busy = (task: Promise<void>): Promise<void> => this.#busy(task);
+    const busy = (task: Promise<void>, wakesHandler: boolean) => this.#busy(task, wakesHandler);
     this.#guard ??= new RaceGuard(this.#call, { parts: () => this.#parts, busy });
     return this.#guard;
   }
@@ -550,7 +550,7 @@ export class StepRunner {
     return end;
   }
 
-  async #busy<T>(task: Promise<T>): Promise<T> {
+  async #busy<T>(task: Promise<T>, wakesHandler = true): Promise<T> {
     this.#running++;
     try {
       return await task;
@@ -560,7 +560,7 @@ export class StepRunner {
       throw error;
     } finally {
       this.#endTask();
-      this.#parts?.waits.noteActivity(true);
+      this.#parts?.waits.noteActivity(wakesHandler);
     }
   }
 
