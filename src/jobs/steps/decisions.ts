@@ -161,7 +161,7 @@ export class Decisions {
 
   /**
    * Judges such an end later. A timer may have beaten the `await` before the old winner's step, or
-   * the read of that step's outcome. In an async function, a cache may have saved that `await` once.
+   * the read of that step's outcome. A cache may also have saved that `await` once.
    */
   judgeForeign(end: BranchEnd): Lack | null {
     const mayBeSame = (it: StoredDecision): boolean =>

@@ -501,7 +501,7 @@ test("a library's race does not keep a repeated job without steps from its end",
     expect(await end()).toBe('done');
   }));
 
-test("a library's race holds up no step that is added before the race of a step's own promise", () =>
+test("a library's race holds up no step that is added before the race of a step's promise", () =>
   withJob(async ({ work, end }) => {
     work(async ({ run: count }, run) => {
       await query(5);

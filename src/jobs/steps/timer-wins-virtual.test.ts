@@ -5,7 +5,7 @@ import { down, HOUR_MS, type Scene, withJob } from '../testing/job-scene.ts';
 
 const QUIET = { leaseTtlMs: HOUR_MS, attempts: 1, graceMs: 0, onError() {} };
 
-/** Returns the winner. `shipping` calls its step after a read that only the first run finds slow. */
+/** Returns the winner. `shipping` calls its step after a read that is slow in the first run. */
 type Choice = (shipping: () => Promise<unknown>, run: JobRun) => Promise<unknown>;
 
 const late = (ms = 5_000) => wait(ms, 'refund');

@@ -99,7 +99,7 @@ test('a deduplication key is taken while its job is pending, and free at its end
   }
 });
 
-test('an edit replaces a job that has not begun, which keeps the options that the edit lacks', () => {
+test('an edit replaces a job that has not begun, which keeps its other options', () => {
   const first = { priority: 3, keepMs: 9, keepHistory: 'yes', addedMs: 100, dueMs: 150 } as const;
   q.addAll('a', { ...edit, ...first, data: 'x'.repeat(600) });
   expect(q.do('add', { id: 'b', ...edit, data: 'new', dueMs: 900, delayMsMax: 200 })).toBe(

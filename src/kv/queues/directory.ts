@@ -3,7 +3,7 @@ import { QUEUE_TIMES_KEY, QUEUES_KEY } from '../tables.ts';
 import { Head } from './head.ts';
 import { be48, be48At, bytesOfText, NEVER, type QueueTables, Row, spanOf } from './rows.ts';
 
-/* The rows that concern all queues. Their keys begin with a letter, and those of one queue with 0. */
+/* The rows that concern all queues. Their keys begin with a letter, and all others with 0. */
 
 const HEADS = 'h';
 const WORKERS = 'w';

@@ -9,7 +9,7 @@ import { jobs, QueueScene, RIVAL, ROOT, WORKER } from '../testing/queue-scene.ts
 
 /*
  * Random moves, also those that no worker would send. After each command, the rows must agree with
- * each other. In the end, ordinary workers must be able to finish all jobs, and nothing may be left.
+ * each other. In the end, a worker must be able to finish all jobs, and nothing may be left.
  */
 
 const COMMANDS = sampled(1_500);

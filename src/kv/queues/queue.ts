@@ -57,7 +57,7 @@ export interface QueueContext {
 
 /**
  * One queue during one command. Moves change its objects in memory, and `save` writes each changed
- * row once. This class keeps the lists and counts in step with the jobs, and has no rule of its own.
+ * row once. This class keeps the lists and counts in step with the jobs, and has no rules.
  */
 export class Queue {
   readonly root: Uint8Array;

@@ -2,7 +2,7 @@ import type { Head } from './head.ts';
 import type { Queue } from './queue.ts';
 import { NEVER } from './rows.ts';
 
-/* A start counts against the rate for `ratePerMs`. Its end is rounded up, so the head stays small. */
+/* A start counts against the rate for `ratePerMs`. Rounded ends keep the head small. */
 
 /** A time is rounded up by at most this share of its duration. */
 const ROUNDING_PARTS = 64;

@@ -37,7 +37,7 @@ beforeEach(() => {
   });
 });
 
-test('a job becomes ready at its time, with one tick, also if it is due before an earlier one', () => {
+test('one tick makes a job ready at its time, also before an older job', () => {
   q.addAll('late', { dueMs: wallMs() + HOUR_MS });
   ticks.look();
   q.addAll('soon', { dueMs: wallMs() + 50 });
