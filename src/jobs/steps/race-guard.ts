@@ -68,7 +68,7 @@ interface Held {
 export interface GuardOwner {
   /** Null until the handler calls a step. */
   readonly parts: () => Parts | null;
-  /** Keeps the run in memory during this task. With `wakesHandler`, the handler goes on after it. */
+  /** Keeps the run in memory during this task. With `wakesHandler`, the handler then goes on. */
   readonly busy: (task: Promise<void>, wakesHandler: boolean) => Promise<void>;
 }
 

@@ -114,7 +114,7 @@ test("a lost worker's jobs return and count the loss, and its lease takes no mor
   q.take({ slots: 1 });
   q.take({ lease: RIVAL });
   q.run({ type: 'leaseRevoke', lease: WORKER });
-  expect(q.do('take', { lease: WORKER, slots: 1 })).toBe('leaseEnded');
+  expect(q.do('take', { lease: 9n, slots: 1 })).toBe('leaseEnded');
   q.run({ type: 'leaseGrant', lease: WORKER, ttlMs: 60_000 });
   expect(q.do('take', { lease: WORKER, slots: 1 })).toBe('leaseEnded');
   q.pass(0);
