@@ -448,29 +448,29 @@ test.each([false, true])('a timer that beats a slow read gets no step (after a s
 );
 
 test('a timer that beats a slow read does not complete the job without a step', () =>
-  withJob(async ({ work, end }) => {
+  withJob(async ({ work, lateEnd }) => {
     const handler: JobHandler = async ({ run: count }, run) => {
       const read = wait(count === 2 ? 3_000 : 10);
       const winner = await Promise.race([read.then(() => ship(run)), wait(500, 'too late')]);
       return winner === 'ship' ? await run.sleep('night', 1_000).then(() => winner) : winner;
     };
     work(handler, { ...QUIET, attempts: 2 });
-    expect(await end('a', HOUR_MS)).toBe('ship');
+    expect(await lateEnd()).toBe('ship');
   }));
 
 test('a timer does not win by a read that a cache has saved in the first run', () =>
-  withJob(async ({ work, end }) => {
+  withJob(async ({ work, lateEnd }) => {
     const handler: JobHandler = async ({ run: count }, run) => {
       const shipping = count === 2 ? wait(3_000).then(() => ship(run)) : ship(run).then();
       const winner = await Promise.race([shipping, wait(500, 'too late')]);
       return winner === 'ship' ? await run.sleep('night', 1_000).then(() => winner) : winner;
     };
     work(handler, { ...QUIET, attempts: 2 });
-    expect(await end('a', HOUR_MS)).toBe('ship');
+    expect(await lateEnd()).toBe('ship');
   }));
 
 test('a race that has lost its only call is known by the step before it', () =>
-  withJob(async ({ work, end }) => {
+  withJob(async ({ work, lateEnd }) => {
     const handler: JobHandler = async ({ run: count }, run) => {
       void ship(run, 'mail');
       const shipping = count === 2 ? wait(3_000).then(() => ship(run)) : ship(run);
@@ -478,18 +478,18 @@ test('a race that has lost its only call is known by the step before it', () =>
       return winner === 'ship' ? await run.sleep('night', 1_000).then(() => winner) : winner;
     };
     work(handler, { ...QUIET, attempts: 2 });
-    expect(await end('a', HOUR_MS)).toBe('ship');
+    expect(await lateEnd()).toBe('ship');
   }));
 
 test('a timer that beats the read of the stored steps does not win', () =>
-  withJob(async ({ work, end }) => {
+  withJob(async ({ work, lateEnd }) => {
     const handler: JobHandler = async ({ run: count }, run) => {
       const timer = count === 2 ? Promise.resolve().then(() => 'too late') : wait(500, 'too late');
       const winner = await Promise.race([ship(run).then(), timer]);
       return winner === 'ship' ? await run.sleep('night', 1_000).then(() => winner) : winner;
     };
     work(handler, { ...QUIET, attempts: 2 });
-    expect(await end('a', HOUR_MS)).toBe('ship');
+    expect(await lateEnd()).toBe('ship');
   }));
 
 test("a library's race does not keep a repeated job without steps from its end", () =>

@@ -64,32 +64,32 @@ test.each<[string, Choice, number?]>([
     (shipping) => Promise.race([shipping().then((value) => wait(10, value)), late()]),
   ],
 ])('a timer that wins before any call stays the winner if it %s', (_, choose, readMs = 5_200) =>
-  withJob(async ({ work, end }) => {
+  withJob(async ({ work, lateEnd }) => {
     const acted = new Set();
     work(acting(choose, acted, { readMs }), QUIET);
-    expect([await end('a', HOUR_MS), [...acted]]).toEqual(['refund', ['refund']]);
+    expect([await lateEnd(), [...acted]]).toEqual(['refund', ['refund']]);
   }),
 );
 
 test.each([100, 5_000])('a timer of %i ms stays the winner if the refund is cut off', (ms) =>
-  withJob(async ({ work, end }) => {
+  withJob(async ({ work, lateEnd }) => {
     const acted = new Set();
     const choose: Choice = (shipping) => Promise.race([shipping(), late(ms)]);
     const handler = acting(choose, acted, { readMs: HOUR_MS, actMs: HOUR_MS });
     await (await wait(6_000, work(handler, QUIET)))();
     work(handler, QUIET);
-    expect([await end('a', HOUR_MS), [...acted]]).toEqual(['refund', ['refund']]);
+    expect([await lateEnd(), [...acted]]).toEqual(['refund', ['refund']]);
   }),
 );
 
 test('the next attempt may beat a timer whose error was thrown after an alert', () =>
-  withJob(async ({ work, end }) => {
+  withJob(async ({ work, lateEnd }) => {
     const choose: Choice = (shipping, run) =>
       Promise.race([shipping(), late().then(down)]).catch((error) =>
         run.step('alert', () => 1).then(() => Promise.reject(error)),
       );
     work(acting(choose, new Set(), { readMs: HOUR_MS }), { ...QUIET, attempts: 2 });
-    expect(await end('a', HOUR_MS)).toBe('ship');
+    expect(await lateEnd()).toBe('ship');
   }));
 
 test("a library's quick races cost no row, and its slow ones a limited number", () =>
@@ -126,7 +126,7 @@ test.each<[string, number, (count: number) => unknown]>([
   ['comes again', 8_000, (count) => query(count === 1 ? 1_000 : 5)],
   ['does not come again', 70_000, (count) => count === 1 && query(1_000)],
 ])("a library's slow race that %s fails no job after a passing error", (_, limitMs, read) =>
-  withJob(async ({ work, end }) => {
+  withJob(async ({ work, lateEnd }) => {
     const startMs = Date.now();
     const handler: JobHandler = async ({ run: count }, run) => {
       await read(count);
@@ -134,7 +134,7 @@ test.each<[string, number, (count: number) => unknown]>([
       return await Promise.race([run.waitFor('no').then(), run.sleep('z', 300).then(() => 'late')]);
     };
     work(handler, { ...QUIET, attempts: 2, timeoutMs: 5_000 });
-    expect(await end('a', HOUR_MS)).toBe('late');
+    expect(await lateEnd()).toBe('late');
     expect(Date.now() - startMs).toBeLessThan(limitMs);
   }),
 );

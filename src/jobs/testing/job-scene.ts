@@ -23,7 +23,9 @@ export interface Scene {
     of?: Queue,
   ) => () => Promise<void>;
   /** The result or the error of a job, by default of `a`. */
-  readonly end: (id?: string, withinMs?: number) => Promise<unknown>;
+  readonly end: (id?: string) => Promise<unknown>;
+  /** The same for `a`, if that may take up to an hour. */
+  readonly lateEnd: () => Promise<unknown>;
 }
 
 /** Returns a function that gives the present test's process warnings, one on each line. */
@@ -49,9 +51,10 @@ export function withQueue(body: (scene: Scene) => Promise<void>): Promise<void> 
       stops.push(stop);
       return stop;
     };
-    const end = (id = 'a', withinMs = 60_000) =>
-      jobs.result(id, { signal: AbortSignal.timeout(withinMs) }).catch(String);
-    await body({ clerk, jobs, work, end });
+    const end = (id = 'a') =>
+      jobs.result(id, { signal: AbortSignal.timeout(60_000) }).catch(String);
+    const lateEnd = () => jobs.result('a', { signal: AbortSignal.timeout(HOUR_MS) }).catch(String);
+    await body({ clerk, jobs, work, end, lateEnd });
     for (const stop of stops) await stop();
   });
 }
