@@ -6,6 +6,8 @@ export const JOB_LIMITS = {
   nameBytesMax: 4_096,
   /** A root leaves room for an id, a key and a name in one ordinary key. */
   rootBytesMax: 48 * 1024,
+  /** Bytes of a status, a body, the data of a job, or an event, also under raised limits. */
+  valueBytesMax: 1024 * 1024,
   priorityMax: 9_999_999,
   /** Any time or duration in milliseconds. It includes the year 9999. */
   timeMsMax: 2 ** 48 - 2 ** 44,
@@ -15,10 +17,14 @@ export const JOB_LIMITS = {
   jobsMax: 1_000,
   /** The same for all those of one transaction. */
   jobsPerTxnMax: 4_000,
-  /** A take, a page or a tick ends with the job that reaches so many bytes. */
+  /** A take or a page ends with the job that reaches so many bytes. */
   pageBytes: 1024 * 1024,
   /** The keys of steps that the takes of one transaction bring. They also have `pageBytes`. */
   stepRowsMax: 1_000,
+  /** A tick ends when it has read and written so many bytes of rows. */
+  tickBytes: 1024 * 1024,
+  /** The same for a transaction, which is then refused. It keeps those rows in memory. */
+  rowBytesMax: 64 * 1024 * 1024,
   /** The changes of one transaction in one queue. */
   journalBytesMax: 4 * 1024 * 1024,
 } as const;

@@ -15,6 +15,7 @@ export const STOPPING_BYTE = 0xff;
 const BAD_ROOT = invalid(`a queue's prefix has 1 to ${rootBytesMax} bytes`);
 const BAD_ID = invalid(`a job's id has 1 to ${nameBytesMax} bytes of text, without a slash`);
 const BAD_NAME = invalid(`a name in a job has at most ${nameBytesMax} bytes`);
+const BIG_VALUE = invalid(`a value in a job has at most ${JOB_LIMITS.valueBytesMax} bytes`);
 const BAD_PRIORITY = invalid(`a job's priority is at most ${priorityMax}`);
 const BAD_TIME = invalid(`a time in a queue is at most ${timeMsMax} ms`);
 const BAD_COUNT = invalid(`a take or a page has at most ${jobsMax} jobs`);
@@ -58,6 +59,7 @@ function isId(id: Uint8Array): boolean {
 
 function validateMove(move: JobMove): Refusal | null {
   if ('id' in move && !isId(move.id)) return BAD_ID;
+  if (largestValueOf(move) > JOB_LIMITS.valueBytesMax) return BIG_VALUE;
   if ('priority' in move && move.priority > priorityMax) return BAD_PRIORITY;
   switch (move.type) {
     case 'add':
@@ -86,6 +88,12 @@ function validateMove(move: JobMove): Refusal | null {
     default:
       return unreachable(move);
   }
+}
+
+function largestValueOf(move: JobMove): number {
+  if (move.type === 'add') return Math.max(move.body.length, move.data.length);
+  if (move.type === 'send') return move.value.length;
+  return 'status' in move ? Math.max(move.status.length, move.body.length) : 0;
 }
 
 function isName({ length }: Uint8Array): boolean {

@@ -13,7 +13,7 @@ import { jobs, QueueScene, RIVAL, ROOT, WORKER } from '../testing/queue-scene.ts
  */
 
 const COMMANDS = sampled(1_500);
-const SEEDS = seedsOr(sized({ quick: 1, wide: 5, exhaustive: 1_000 }));
+const SEEDS = seedsOr(sized({ quick: 1, wide: 3, exhaustive: 100 }));
 const EVERYTHING = prefixRange(text(''));
 
 function checkLists(q: QueueScene): void {

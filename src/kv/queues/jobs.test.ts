@@ -1,5 +1,5 @@
 import { beforeEach, expect, test } from 'vitest';
-import { JOB_LIMITS, prefixRange } from '../../api/index.ts';
+import { JOB_LIMITS, MOVES, prefixRange } from '../../api/index.ts';
 import { del, put, readable, string, text, txn } from '../testing/harness.ts';
 import {
   idsOf,
@@ -140,6 +140,20 @@ test('a tick moves at most a thousand jobs, and asks for the next one', () => {
   expect([q.counts(), q.machine.queueTimes?.dueMs]).toEqual([{ ready: 1_000, delayed: 1 }, 5]);
 });
 
+test('the bytes of large jobs end a tick, and refuse a transaction', () => {
+  const [ids, data] = [many(66).split(' '), new Uint8Array(JOB_LIMITS.valueBytesMax)];
+  for (const id of ids) q.moves({ ...MOVES.add, id: text(id), data });
+  const fenced = (id: string) => ({
+    id,
+    revision: Number(q.readJobs({ ids: [id], statusOnly: true }).jobs[0]?.revision),
+  });
+  const removals = ids.map((id) => move('end', { ...fenced(id), state: 'removed' }));
+  expect(codeOf(q.run(txn([], [jobs(...removals)])))).toBe('TOO_LARGE');
+  q.moves(...['j0', 'j1'].map((id) => move('end', { ...fenced(id), keepsData: true })));
+  q.do('tick');
+  expect(q.counts().done).toBe(1);
+});
+
 test('a take ends with the job that fills a page', () => {
   for (const id of ['a', 'b', 'c']) q.addAll(id, { data: 'x'.repeat(JOB_LIMITS.pageBytes / 2) });
   expect(q.take()).toBe('a b');
@@ -264,6 +278,10 @@ test.each([
   ['an id with a slash, which could delete the steps of others', [move('add', { id: 'a/b' })]],
   ['the id of a stand-in', [move('add', { id: '\xff2:a' })]],
   ['a time that fits no key', [move('add', { id: 'a', dueMs: 2 ** 48 })]],
+  [
+    'data that no take could give',
+    [{ ...MOVES.add, id: text('a'), data: new Uint8Array(2 ** 20 + 1) }],
+  ],
   ['too many moves', Array.from({ length: JOB_LIMITS.movesMax + 1 }, () => move('book'))],
 ])('a step with %s is refused', (_, moves) => {
   expect(codeOf(q.run(txn([], [jobs(...moves)])))).toBe('INVALID_ARGUMENT');

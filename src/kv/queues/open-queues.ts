@@ -18,7 +18,7 @@ import { bytesOfRecord } from './job.ts';
 import { executeMove } from './moves.ts';
 import { Queue, type QueueContext } from './queue.ts';
 import { readJobs } from './read.ts';
-import { bytesOfText, textOfLease } from './rows.ts';
+import { bytesOfText, MeteredTables, textOfLease } from './rows.ts';
 import { loseWorker } from './upkeep.ts';
 
 /**
@@ -41,6 +41,7 @@ export class OpenQueues {
   /** 0 if there is no such job. */
   revisionOf(root: Uint8Array, id: Uint8Array): number {
     const job = this.#queue(root).job(bytesKey(id));
+    this.#count(0);
     return job.state === null ? 0 : job.revision;
   }
 
@@ -60,7 +61,10 @@ export class OpenQueues {
   read(step: ReadJobs): ReadJobsResult {
     const mvcc = this.#mvcc;
     this.#count(step.limit);
-    const found = readJobs(this.#queue(step.root), step, (bytes) => mvcc.spendBytes(bytes));
+    const found = readJobs(this.#queue(step.root), step, (bytes) => {
+      mvcc.spendBytes(bytes);
+      this.#count(0);
+    });
     return { type: 'readJobs', revision: mvcc.visibleRevision, ...found };
   }
 
@@ -86,9 +90,11 @@ export class OpenQueues {
     return queue;
   }
 
+  /** Call it after each job that may have been read. */
   #count(jobs: number): void {
     this.#jobs += jobs;
     if (this.#jobs > JOB_LIMITS.jobsPerTxnMax) throw tooMuch();
+    if (this.#context.tables.bytes > JOB_LIMITS.rowBytesMax) throw tooMuch();
   }
 
   *#clear({ root }: Queue, prefix: string, hasOtherChanges: boolean): Work<void> {
@@ -147,7 +153,7 @@ export function* endWorker(mvcc: Mvcc, lease: bigint): Work<void> {
 
 function contextOf(mvcc: Mvcc): QueueContext {
   return {
-    tables: mvcc.tables,
+    tables: new MeteredTables(mvcc.tables),
     revision: mvcc.revision + 1,
     nowMs: mvcc.leases.nowMs,
     leaseLives: (lease) => mvcc.leases.lives(lease),

@@ -11,7 +11,7 @@ import { Head } from './head.ts';
 import { Job, type OpenRecord, writeText } from './job.ts';
 import { List } from './lists.ts';
 import { Deduplication, Group } from './records.ts';
-import { be48, NEVER, type QueueTables, Row, sized } from './rows.ts';
+import { be48, type MeteredTables, NEVER, Row, sized } from './rows.ts';
 
 /** Data above this size get a row of their own. */
 const INLINE_BYTES_MAX = 512;
@@ -45,7 +45,7 @@ const KINDS = {
 
 /** The command in which a queue is open. */
 export interface QueueContext {
-  readonly tables: QueueTables;
+  readonly tables: MeteredTables;
   /** The revision that the command's changes get. */
   readonly revision: number;
   /** Log time. */

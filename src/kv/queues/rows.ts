@@ -1,5 +1,5 @@
 import { briefBytes, briefCopy, type RangeSpan } from '../../lib/index.ts';
-import type { Tables } from '../tables.ts';
+import type { TableName, Tables } from '../tables.ts';
 
 /*
  * The rules of a queue work on names and keys as *text*, with one character for each byte. So they
@@ -13,6 +13,35 @@ export type QueueTable = 'jobs' | 'queues';
 
 /** All that a queue needs of the store. */
 export type QueueTables = Pick<Tables, 'get' | 'put' | 'remove' | 'range'>;
+
+/** Counts the bytes of the rows that pass. That decides results, so no cache may change it. */
+export class MeteredTables implements QueueTables {
+  bytes = 0;
+  readonly #tables: QueueTables;
+
+  constructor(tables: QueueTables) {
+    this.#tables = tables;
+  }
+
+  get(table: TableName, key: Uint8Array, isBrief?: boolean): Uint8Array | null {
+    const row = this.#tables.get(table, key, isBrief);
+    this.bytes += row?.length ?? 0;
+    return row;
+  }
+
+  put(table: TableName, key: Uint8Array, row: Uint8Array, was: Uint8Array | null): void {
+    this.bytes += row.length;
+    this.#tables.put(table, key, row, was);
+  }
+
+  remove(table: TableName, key: Uint8Array, was: Uint8Array): void {
+    this.#tables.remove(table, key, was);
+  }
+
+  range(table: TableName, span: RangeSpan): ReturnType<QueueTables['range']> {
+    return this.#tables.range(table, span);
+  }
+}
 
 export function bytesOfText(text: string): Uint8Array {
   const bytes = briefBytes(text.length);

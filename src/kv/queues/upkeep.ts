@@ -61,10 +61,16 @@ function giveBack(queue: Queue, job: Job): void {
 class Upkeep {
   readonly #queue: Queue;
   #jobs: number = JOB_LIMITS.jobsMax;
-  #bytes: number = JOB_LIMITS.pageBytes;
+  /** The reading of the meter at which it ends. */
+  readonly #endBytes: number;
 
   constructor(queue: Queue) {
     this.#queue = queue;
+    this.#endBytes = queue.context.tables.bytes + JOB_LIMITS.tickBytes;
+  }
+
+  get #hasBytes(): boolean {
+    return this.#queue.context.tables.bytes < this.#endBytes;
   }
 
   /** Moves the first jobs of a list. False if the budget has run out. */
@@ -73,15 +79,13 @@ class Upkeep {
     query: Omit<ListQuery, 'limit'>,
     move: (job: Job) => void,
   ): boolean {
-    const limit = this.#bytes > 0 ? this.#jobs : 0;
+    const limit = this.#hasBytes ? this.#jobs : 0;
     for (const { id } of this.#queue.list(list).first({ ...query, limit })) {
-      if (this.#bytes <= 0) break;
-      const job = this.#queue.job(id);
+      if (!this.#hasBytes) break;
       this.#jobs--;
-      this.#bytes -= id.length + job.status.length + job.body.length;
-      move(job);
+      move(this.#queue.job(id));
     }
-    return this.#jobs > 0 && this.#bytes > 0;
+    return this.#jobs > 0 && this.#hasBytes;
   }
 
   /** Returns the jobs of lost workers. True if some may be left. */
