@@ -67,9 +67,9 @@ export const STEP_BUGS: readonly Bug[] = [
     'kv/operations/txn.js',
     [
       'the step txn checks its conditions after the earlier writes',
-      "{ type: 'nested', plan: yield* planTxn(mvcc, operation, meter) }",
+      "{ type: 'nested', plan: yield* planTxn(mvcc, operation, parts) }",
       `{ type: 'nested', get plan() {
-        const work = planTxn(mvcc, operation, meter);
+        const work = planTxn(mvcc, operation, parts);
         for (let step = work.next(); ; step = work.next()) if (step.done) return step.value;
       } }`,
     ],
