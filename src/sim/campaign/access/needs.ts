@@ -52,8 +52,13 @@ export function needsOf(operation: Operation | TxnOperation, keysOf: KeysOfLease
       ];
     }
     case 'jobs':
-    case 'readJobs':
-      throw new Error('no actor sends the steps of a queue');
+      return (['read', 'write'] as const).map((access) => ({ access, ...below(operation.root) }));
+    case 'readJobs': {
+      const journal = Buffer.concat([operation.root, Buffer.from('id/%journal')]);
+      return [
+        { access: 'read', ...(operation.statusOnly ? oneKey(journal) : below(operation.root)) },
+      ];
+    }
     case 'txn':
       return needsOfTxn(operation, keysOf);
     case 'compact':
@@ -111,16 +116,21 @@ function replacedIn(result: TxnOperationResult): readonly KeyValue[] {
   return result.type === 'delete' ? result.prevKvs : [];
 }
 
-/** The keys that a move may create. Simulated targets are text, and do not end in 0xff. */
+/** The keys that a move may create. */
 function targetOf({ range, stripBytes, to }: Move): Span {
   const { from, to: end } = spanOf(range);
-  const prefix = bytesKey(to);
-  const next = prefix.slice(0, -1) + String.fromCharCode((to.at(-1) ?? 0) + 1);
+  const { from: prefix, to: next } = below(to);
   const hasEnd = end?.startsWith(from.slice(0, stripBytes)) === true;
   return {
     from: prefix + from.slice(stripBytes),
     to: hasEnd ? prefix + end.slice(stripBytes) : next,
   };
+}
+
+/** Simulated prefixes are text, and do not end in 0xff. */
+function below(prefix: Uint8Array): Span {
+  const from = bytesKey(prefix);
+  return { from, to: from.slice(0, -1) + String.fromCharCode((prefix.at(-1) ?? 0) + 1) };
 }
 
 function writingAll(keys: Iterable<string>): Need[] {

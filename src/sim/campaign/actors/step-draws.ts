@@ -26,7 +26,10 @@ const BOUNDS = ['minModRevision', 'maxModRevision', 'minCreateRevision', 'maxCre
 /** Gives out folders to write in. Two steps of a branch must not write the same key. */
 type Folders = () => string;
 
-/** Draws transactions of every step and condition. Operands lie at or beside the true values. */
+/**
+ * Draws transactions of every step and condition on keys. Operands lie at or beside the true
+ * values. `MoveDraws` has those of a queue.
+ */
 export class StepDraws {
   readonly #stream: Stream;
   readonly #replay: Replay;

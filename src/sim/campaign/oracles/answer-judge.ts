@@ -1,4 +1,6 @@
 import type { Answer, Operation, Query, TxnOperationResult } from '../../../api/index.ts';
+import type { StepOutcome } from '../../../client/index.ts';
+import { queueResultOf } from '../../../client/internal.ts';
 import { bytesKey, utf8String } from '../../../lib/index.ts';
 import { Violation } from '../../world/violation.ts';
 import type { Replay, ReplayChange } from './replay.ts';
@@ -83,8 +85,8 @@ export function judgeAnswer(
 }
 
 /**
- * Compares a whole answer, or a clerk's outcome, with the model's. `expected` is null if the log
- * has executed no such operation.
+ * Compares a whole answer with the model's. `expected` is null if the log has executed no such
+ * operation.
  * @throws Violation
  */
 export function judgeResult(who: string, expected: Expected | null, told: object): void {
@@ -96,6 +98,22 @@ export function judgeResult(who: string, expected: Expected | null, told: object
   throw new Violation('steps do what they say', `${who}: …${near(is)}…, not …${near(should)}…`);
 }
 
+/** The same for a clerk's outcome. @throws Violation */
+export function judgeOutcome(
+  who: string,
+  expected: Expected | null,
+  told: StepOutcome<'bytes'>,
+): void {
+  judgeResult(who, expected, unpacked(told, expected));
+}
+
+/** A clerk hides the result of a queue's step in an empty transaction. */
+function unpacked(told: StepOutcome<'bytes'>, like: Expected | null | undefined): object {
+  if (like?.type === 'jobs' || like?.type === 'readJobs') return queueResultOf(like.type, told);
+  if (told.type !== 'txn' || like?.type !== 'txn') return told;
+  return { ...told, results: told.results.map((one, i) => unpacked(one, like.results[i])) };
+}
+
 /** Clerks have other names for these fields. */
 const CLERK_NAMES: Readonly<Record<string, string>> = {
   prevKv: 'prev',
@@ -103,14 +121,16 @@ const CLERK_NAMES: Readonly<Record<string, string>> = {
   kvs: 'entries',
 };
 
-/** The same text for equal results. Of an error, only the code counts. */
+/** The same text for equal results. Only an error's code counts, and a cursor's presence. */
 function wordsOf(value: unknown): string {
   if (value instanceof Uint8Array) return JSON.stringify(bytesKey(value));
   if (Array.isArray(value)) return `[${value.map(wordsOf).join(', ')}]`;
   if (typeof value !== 'object' || value === null) return String(value);
   if ('code' in value) return String(value.code);
-  const fields = Object.entries(value).map(
-    ([name, field]) => `${CLERK_NAMES[name] ?? name}: ${wordsOf(field)}`,
+  const fields = Object.entries(value).map(([name, field]) =>
+    name === 'next'
+      ? `next: ${field.length > 0}`
+      : `${CLERK_NAMES[name] ?? name}: ${wordsOf(field)}`,
   );
   return `{ ${fields.sort().join(', ')} }`;
 }

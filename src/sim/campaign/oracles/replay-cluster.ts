@@ -8,6 +8,7 @@ const IS_PROVISIONAL = 2;
 const LIFE_BYTES = 16;
 /** A leader raises the cluster to this level before its first command. */
 const LEVEL_MIN = 7;
+const QUEUES_LEVEL = 8;
 
 /** Feature level and life of the cluster, by the rules of docs/internals/STATE.md. */
 export class ReplayCluster {
@@ -18,6 +19,11 @@ export class ReplayCluster {
   /** False in a new cluster's first entries, which must hold no client's command. */
   get isRaised(): boolean {
     return this.#level >= LEVEL_MIN;
+  }
+
+  /** Whether all members know the steps of a queue. */
+  get hasQueues(): boolean {
+    return this.#level >= QUEUES_LEVEL;
   }
 
   /** Executes a cluster command and returns the number of skipped session ids. Null for others. */

@@ -56,6 +56,11 @@ export class ReplayKeys {
     return this.#keys.get(key) ?? null;
   }
 
+  /** Whether the current command has put or deleted the key. */
+  isChanged(key: string): boolean {
+    return this.#pending.some((change) => change.key === key);
+  }
+
   /** Existing keys with this prefix. */
   below(prefix: string): ReplayChange[] {
     return [...this.#keys.values()].filter(({ key }) => key.startsWith(prefix));

@@ -11,6 +11,7 @@ import type {
   TxnOperationResult,
 } from '../../../api/index.ts';
 import { bytesKey, unreachable } from '../../../lib/index.ts';
+import type { ReplayQueues } from './queues/replay-queues.ts';
 import type { ReplayChange, ReplayKeys } from './replay-keys.ts';
 
 /*
@@ -30,6 +31,7 @@ export const STEP_REFUSALS = {
   'a value that is no number': 'INVALID_ARGUMENT',
   'an overflow': 'INVALID_ARGUMENT',
   'a long name': 'INVALID_ARGUMENT',
+  'a key of a queue': 'INVALID_ARGUMENT',
   'a compacted revision': 'COMPACTED',
   'a future revision': 'FUTURE_REVISION',
 } as const satisfies Record<string, ErrorCode>;
@@ -40,6 +42,7 @@ export type Expected = TxnOperationResult | { readonly type: 'error'; readonly c
 /** The state that steps work on, and their observers. */
 export interface StepParts {
   readonly keys: ReplayKeys;
+  readonly queues: ReplayQueues;
   readonly leaseLives: (lease: bigint) => boolean;
   /** Counts a situation. */
   readonly count: (name: string) => void;
@@ -73,13 +76,16 @@ export class ReplaySteps {
     this.#decisions.clear();
     this.#decide(operation);
     try {
-      return this.#run(operation);
+      const result = this.#run(operation);
+      if (!this.#parts.queues.close()) throw new Refused('a key of a queue');
+      return { ...result, revision: this.#keys.visibleRevision };
     } catch (error) {
       if (!(error instanceof Refused)) throw error;
       const { count } = this.#parts;
       count(`step: refused for ${error.reason}`);
       if (this.#keys.visibleRevision > this.#keys.revision) count('step: rolled back');
       this.#keys.rollBack();
+      this.#parts.queues.rollBack();
       return { type: 'error', code: STEP_REFUSALS[error.reason] };
     }
   }
@@ -105,7 +111,9 @@ export class ReplaySteps {
       const since = operand.value;
       return since >= keys.compactRevision && keys.changesAfter(range, since).length === 0;
     }
-    if (operand.target === 'job') throw new Error('no actor sends the steps of a queue');
+    if (operand.target === 'job') {
+      return fits(this.#parts.queues.revisionOf(range.from, operand.id) - operand.value, relation);
+    }
     const found = keys.inside(range).map(keyValueOf);
     if (operand.target === 'value') {
       const orders = found.map(({ value }) => Buffer.compare(value, operand.value));
@@ -140,8 +148,9 @@ export class ReplaySteps {
       case 'move':
         return this.#move(step);
       case 'jobs':
+        return this.#parts.queues.execute(step);
       case 'readJobs':
-        throw new Error('no actor sends the steps of a queue');
+        return this.#parts.queues.read(step);
       case 'txn': {
         const succeeded = this.#decisions.get(step) === true;
         const results = (succeeded ? step.success : step.failure).map((inner) => {

@@ -18,6 +18,7 @@ import { ReplayParts } from '../../world/observers/replay-parts.ts';
 import { needsOf, revealedBy } from '../access/needs.ts';
 import { ReplayAccess } from '../access/replay-access.ts';
 import { type Denial, denialOf, mayDo, ownerOf } from '../access/rights.ts';
+import { ReplayQueues } from './queues/replay-queues.ts';
 import { ReplayCluster } from './replay-cluster.ts';
 import { type ReplayChange, ReplayKeys } from './replay-keys.ts';
 import { type LeaseEnd, ReplayLeases } from './replay-leases.ts';
@@ -63,6 +64,8 @@ export class Replay {
   /** Called before each conditional change. */
   readonly conditionWatchers = new Set<(condition: ReplayCondition) => void>();
   readonly #keys = new ReplayKeys();
+  /** The jobs of all queues. */
+  readonly queues: ReplayQueues;
   readonly #steps: ReplaySteps;
   readonly #parts: ReplayParts;
   /** By the position of the command in the last entry. */
@@ -75,10 +78,15 @@ export class Replay {
   /** `counters` learn which steps and conditions ran, and how they ended. */
   constructor(counters = new Counters()) {
     this.#parts = new ReplayParts((name) => counters.add(name));
-    this.#steps = new ReplaySteps({
+    const shared = {
       keys: this.#keys,
-      leaseLives: (lease) => this.leaseLives(lease),
-      count: (name) => counters.add(name),
+      leaseLives: (lease: bigint) => this.leaseLives(lease),
+      count: (name: string) => counters.add(name),
+    };
+    this.queues = new ReplayQueues({ ...shared, logMs: () => this.logMs });
+    this.#steps = new ReplaySteps({
+      ...shared,
+      queues: this.queues,
       onGuarded: (compares) => this.#tellOfConditions(compares),
     });
   }
@@ -86,6 +94,16 @@ export class Replay {
   /** The newest one. */
   get revision(): number {
     return this.#keys.revision;
+  }
+
+  /** The log time of the last entry. */
+  get logMs(): number {
+    return this.#time.logMs;
+  }
+
+  /** Whether the feature level allows the steps of a queue. */
+  get hasQueues(): boolean {
+    return this.#cluster.hasQueues;
   }
 
   /** The oldest that can still be read; 0: nothing was compacted. */
@@ -253,6 +271,7 @@ export class Replay {
   #endLease(lease: bigint, end: Pick<LeaseEnd, 'how' | 'term'>): void {
     const life = this.#leases.lifeOf(lease);
     for (const watch of this.leaseWatchers) watch(lease, { ...end, ...life });
+    this.queues.endLease(lease);
     for (const key of this.#leases.end(lease)) this.#keys.delete(key);
     this.#commit();
   }

@@ -1,0 +1,128 @@
+import { checkpointsOf, type JobRecord, type JobRecordState } from '../../../../api/index.ts';
+import { bytesKey } from '../../../../lib/index.ts';
+
+/** A message with one character for each byte, so that `===` and `<` compare its fields. */
+export type Texts<T> = {
+  readonly [Name in keyof T]: T[Name] extends Uint8Array
+    ? string
+    : T[Name] extends readonly Uint8Array[]
+      ? readonly string[]
+      : T[Name];
+};
+
+type Stored = Texts<Omit<JobRecord, 'steps' | 'lacksSteps'>>;
+
+/** A job of the model, or the stand-in for a lingering handler. */
+export interface Job extends Mutable<Stored> {
+  /** Its rank among the adds. */
+  order: number;
+  /** The rank of its last change of state. */
+  since: number;
+  hasBegun: boolean;
+  isAhead: boolean;
+  hasPlace: boolean;
+  /** Its relation to its deduplication key. A failed job is the holder until another follows. */
+  claim: 'none' | 'holder' | 'successor';
+  takes: number;
+  /** For each stored event, whether it counts towards the limit. */
+  events: readonly boolean[];
+  /** Log time at which an offer, a lingering handler or a done job ends. */
+  endMs: number | null;
+}
+
+type Mutable<T> = { -readonly [Name in keyof T]: T[Name] };
+
+export function textsOf<T extends object>(message: T): Texts<T> {
+  const text = (field: unknown): unknown => {
+    if (Array.isArray(field)) return field.map(text);
+    return field instanceof Uint8Array ? bytesKey(field) : field;
+  };
+  const fields = Object.entries(message).map(([name, field]) => [name, text(field)]);
+  return Object.fromEntries(fields);
+}
+
+export function bytesOf(text: string): Uint8Array {
+  return Buffer.from(text, 'latin1');
+}
+
+/** The prefix of all steps and events of a queue. A job's id and a slash follow. */
+export function stepsOf(root: string): string {
+  return root + bytesKey(checkpointsOf(bytesOf('')));
+}
+
+/** A job with all fields empty. */
+export const NO_JOB: Readonly<Job> = {
+  id: '',
+  key: '',
+  priority: 0,
+  dueMs: 0,
+  group: '',
+  groupConcurrency: 0,
+  deduplication: '',
+  addedMs: 0,
+  keepMs: 0,
+  keepHistory: 'unset',
+  body: '',
+  data: '',
+  state: 'delayed',
+  revision: 0,
+  status: '',
+  awaits: [],
+  lease: 0n,
+  losses: 0,
+  order: 0,
+  since: 0,
+  hasBegun: false,
+  isAhead: false,
+  hasPlace: false,
+  claim: 'none',
+  takes: 0,
+  events: [],
+  endMs: null,
+};
+
+export function recordOf(job: Job): JobRecord {
+  const { order, since, hasBegun, isAhead, hasPlace, claim, takes, events, endMs, ...stored } = job;
+  return {
+    ...stored,
+    id: bytesOf(job.id),
+    key: bytesOf(job.key),
+    group: bytesOf(job.group),
+    deduplication: bytesOf(job.deduplication),
+    status: bytesOf(job.status),
+    body: bytesOf(job.body),
+    data: bytesOf(job.data),
+    awaits: job.awaits.map(bytesOf),
+    steps: [],
+    lacksSteps: false,
+  };
+}
+
+export function isIn(job: Job, ...states: JobRecordState[]): boolean {
+  return states.includes(job.state);
+}
+
+export function isPending(job: Job): boolean {
+  return isIn(job, 'ready', 'waiting', 'delayed', 'running');
+}
+
+export function isOrdered({ group, groupConcurrency }: Job): boolean {
+  return group !== '' && groupConcurrency === 0;
+}
+
+/** Lower is more urgent. */
+export function urgencyOf({ priority }: Job): number {
+  return priority === 0 ? Number.MAX_SAFE_INTEGER : priority;
+}
+
+/** Sorts by the first rank, then by the second, and so on. */
+export function sorted(
+  jobs: readonly Job[],
+  ...ranks: ((job: Job) => number | bigint | string)[]
+): Job[] {
+  return jobs.toSorted((a, b) => {
+    const rank = ranks.find((one) => one(a) !== one(b));
+    if (rank === undefined) return 0;
+    return rank(a) < rank(b) ? -1 : 1;
+  });
+}

@@ -1,0 +1,153 @@
+import type { JobList, JobRecordState, QueueLimits } from '../../../../api/index.ts';
+import { isIn, isOrdered, isPending, type Job, sorted, urgencyOf } from './job.ts';
+
+/** All that the model knows of a queue. */
+export interface Queue {
+  jobs: Job[];
+  limits: QueueLimits;
+  isPaused: boolean;
+  /** Each start counts against the rate until its log time. The oldest is first. */
+  starts: { readonly untilMs: number; readonly revision: number }[];
+  /** The leases that have taken jobs. One that has ended is lost until the next tick. */
+  workers: Map<bigint, 'alive' | 'lost'>;
+  lastLane: 'ahead' | 'ready';
+  /** The source of `order` and `since`. */
+  counter: number;
+}
+
+export function newQueue(): Queue {
+  const limits = { concurrency: 0, rateJobs: 0, ratePerMs: 0 };
+  return {
+    jobs: [],
+    limits,
+    isPaused: false,
+    starts: [],
+    workers: new Map(),
+    lastLane: 'ready',
+    counter: 0,
+  };
+}
+
+/** A transaction works on a copy, so that a refusal undoes it. */
+export function copyOf(queue: Queue): Queue {
+  const jobs = queue.jobs.map((job) => ({ ...job }));
+  return { ...queue, jobs, starts: [...queue.starts], workers: new Map(queue.workers) };
+}
+
+export function jobOf({ jobs }: Queue, id: string): Job | undefined {
+  return jobs.find((job) => job.id === id);
+}
+
+/** The order of each list. The order of the adds breaks ties. */
+const RANKS: Record<JobList | 'all', Parameters<typeof sorted>[1][]> = {
+  all: [({ id }) => id],
+  ahead: [urgencyOf, ({ since }) => since],
+  ready: [urgencyOf],
+  waiting: [({ group }) => group.length, ({ group }) => group, urgencyOf],
+  delayed: [({ dueMs }) => dueMs || Infinity],
+  running: [({ lease }) => lease],
+  stopping: [({ lease }) => lease],
+  done: [({ endMs }) => endMs ?? 0],
+  failed: [({ id }) => id],
+};
+
+export function listOf({ jobs }: Queue, list: JobList | 'all'): Job[] {
+  const found = jobs.filter(({ state, isAhead }) => {
+    if (list === 'all') return state !== 'stopping';
+    return list === (state === 'ready' && isAhead ? 'ahead' : state);
+  });
+  return sorted(found, ...RANKS[list], ({ order }) => order);
+}
+
+/** Decides whether a pending job is ready, waiting or delayed, during one command. */
+export class Admission {
+  readonly #queue: Queue;
+  readonly #revision: number;
+  /** A job has changed its state. */
+  hasMoved = false;
+
+  constructor(queue: Queue, revision: number) {
+    this.#queue = queue;
+    this.#revision = revision;
+  }
+
+  enter(job: Job, state: JobRecordState): void {
+    Object.assign(job, { state, revision: this.#revision, since: ++this.#queue.counter });
+    this.hasMoved = true;
+  }
+
+  /** Gives a job the pending state that fits it. */
+  admit(job: Job): void {
+    if (job.dueMs === 0) job.awaits = [];
+    if (job.group === '' || (isOrdered(job) && job.hasPlace)) return this.#settle(job);
+    const { hasPlace: hadPlace } = job;
+    const isFirst = this.#lineOf(job).every((other) => other === job);
+    job.hasPlace = false;
+    if (!isOrdered(job) && this.#isDelayed(job)) this.enter(job, 'delayed');
+    else if (isFirst && this.#fits(job)) this.#place(job);
+    else this.enter(job, 'waiting');
+    if (hadPlace) this.#advanceGroup(job);
+    if (job.state === 'waiting') this.#displace(job);
+  }
+
+  /** After an end, the next job of the key goes on first, and then the group. */
+  vacate(ended: Job, key: string): void {
+    const [first] = this.holdersOf(key);
+    if (first !== undefined) first.claim = 'holder';
+    if (first?.state === 'delayed' && !this.#isDelayed(first)) this.admit(first);
+    ended.hasPlace = false;
+    this.#advanceGroup(ended);
+    this.hasMoved = true;
+  }
+
+  #advanceGroup(left: Job): void {
+    for (const next of this.#lineOf(left).slice(0, 2)) {
+      if (!this.#fits(next)) return;
+      if (next !== left) next.isAhead = true;
+      this.#place(next);
+    }
+  }
+
+  /** The pending jobs with this deduplication key: its holder, and then its successor. */
+  holdersOf(key: string): Job[] {
+    const jobs = this.#queue.jobs.filter((job) => job.deduplication === key && isPending(job));
+    return ['holder', 'successor'].flatMap((claim) => jobs.filter((job) => job.claim === claim));
+  }
+
+  #place(job: Job): void {
+    job.hasPlace = true;
+    this.#settle(job);
+  }
+
+  #settle(job: Job): void {
+    this.enter(job, this.#isDelayed(job) ? 'delayed' : 'ready');
+  }
+
+  #isDelayed({ dueMs, claim, hasBegun, deduplication }: Job): boolean {
+    if (dueMs > 0 || claim === 'successor') return true;
+    if (hasBegun || claim !== 'holder') return false;
+    return this.#queue.jobs.some(
+      (job) => isIn(job, 'stopping') && job.deduplication === deduplication,
+    );
+  }
+
+  #lineOf({ group }: Job): Job[] {
+    return listOf(this.#queue, 'waiting').filter((job) => job.group === group);
+  }
+
+  #fits({ group, groupConcurrency }: Job): boolean {
+    const placed = this.#queue.jobs.filter((job) => job.group === group && job.hasPlace);
+    return placed.length < Math.max(1, groupConcurrency);
+  }
+
+  #displace(job: Job): void {
+    const ready = this.#queue.jobs.filter(
+      (one) => one.group === job.group && one.state === 'ready' && !isOrdered(one),
+    );
+    const last = sorted(ready, urgencyOf, ({ order }) => order).at(-1);
+    if (last === undefined || isOrdered(job) || urgencyOf(last) <= urgencyOf(job)) return;
+    last.hasPlace = false;
+    this.enter(last, 'waiting');
+    this.#place(job);
+  }
+}

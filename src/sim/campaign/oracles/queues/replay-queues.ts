@@ -1,0 +1,188 @@
+import {
+  JOB_CHANGES,
+  JOB_LISTS,
+  type JobMove,
+  type JobMoveResult,
+  type JobRecord,
+  type JobStepRow,
+  type JobsResult,
+  type JobsStep,
+  type ReadJobs,
+  type ReadJobsResult,
+} from '../../../../api/index.ts';
+import { assert, ByteWriter, bytesKey } from '../../../../lib/index.ts';
+import type { ReplayChange, ReplayKeys } from '../replay-keys.ts';
+import { bytesOf, type Job, NO_JOB, recordOf, stepsOf } from './job.ts';
+import { Moves } from './moves.ts';
+import { copyOf, jobOf, listOf, newQueue, type Queue } from './queue.ts';
+
+/*
+ * The model of the queue's steps, by the rules of docs/internals/QUEUE-MOVES.md. It takes only
+ * types and constants from the code under test. No simulated command reaches a limit of bytes or
+ * of jobs, and none continues a page.
+ */
+
+/** The outcomes of each move, besides `ok`. */
+const OUTCOMES: Record<JobMove['type'], readonly JobMoveResult['outcome'][]> = {
+  add: ['exists', 'kept', 'replaced', 'otherGroup'],
+  take: ['paused', 'limited', 'leaseEnded'],
+  report: ['stale'],
+  requeue: ['stale', 'outdated'],
+  end: ['stale'],
+  release: ['stale'],
+  send: ['duplicate', 'done', 'unknown', 'tooMany'],
+  book: ['limited'],
+  limit: [],
+  pause: ['stale'],
+  tick: [],
+};
+
+/** The names under which the model counts each move with each of its outcomes. */
+export const MOVE_SITUATIONS = Object.entries(OUTCOMES).flatMap(([type, outcomes]) =>
+  ['ok', ...outcomes].map((outcome) => `move: ${type} ${outcome}`),
+);
+
+/** The state around the queues. */
+export interface QueueParts {
+  readonly keys: ReplayKeys;
+  readonly logMs: () => number;
+  readonly leaseLives: (lease: bigint) => boolean;
+  /** Counts a situation. */
+  readonly count: (name: string) => void;
+}
+
+/** A queue that the current command uses. */
+interface Open {
+  readonly queue: Queue;
+  readonly moves: Moves;
+  /** The taken jobs that get their steps at the end of the command. */
+  readonly taken: { readonly id: string; readonly steps: JobStepRow[] }[];
+}
+
+/** All queues of the model. A command changes copies, which `close` stores. */
+export class ReplayQueues {
+  readonly #parts: QueueParts;
+  readonly #queues = new Map<string, Queue>();
+  readonly #open = new Map<string, Open>();
+
+  constructor(parts: QueueParts) {
+    this.#parts = parts;
+  }
+
+  /** The jobs and lingering handlers after the last command. */
+  jobsOf(root: string): readonly Readonly<Job>[] {
+    return this.#queues.get(root)?.jobs ?? [];
+  }
+
+  /** The job's revision before the current command; 0 if there is no such job. */
+  revisionOf(root: Uint8Array, id: Uint8Array): number {
+    return this.jobsOf(bytesKey(root)).find((job) => job.id === bytesKey(id))?.revision ?? 0;
+  }
+
+  endLease(lease: bigint): void {
+    for (const { workers } of this.#queues.values()) {
+      if (workers.has(lease)) workers.set(lease, 'lost');
+    }
+  }
+
+  execute(step: JobsStep): JobsResult {
+    const { moves, taken } = this.#opened(bytesKey(step.root));
+    const withSteps = (job: Job): JobRecord => {
+      const steps: JobStepRow[] = [];
+      if (job.takes > 1 || job.events.length > 0) taken.push({ id: job.id, steps });
+      return { ...recordOf(job), steps };
+    };
+    const results = step.moves.map((move) => {
+      const { outcome, id = '', waitMs = 0, jobs = [] } = moves.run(move);
+      this.#parts.count(`move: ${move.type} ${outcome}`);
+      return { outcome, id: bytesOf(id), waitMs, jobs: jobs.map(withSteps) };
+    });
+    return { type: 'jobs', revision: this.#parts.keys.visibleRevision, results };
+  }
+
+  read({ root, ids, statusOnly, list, limit, after, descending }: ReadJobs): ReadJobsResult {
+    assert(after.length === 0, 'the model has no cursors');
+    const { queue } = this.#opened(bytesKey(root));
+    const listed = limit === 0 ? [] : listOf(queue, list);
+    if (descending) listed.reverse();
+    const named = ids.flatMap((id) => jobOf(queue, bytesKey(id)) ?? []);
+    const shown = [...named, ...listed.slice(0, limit)].map((job) => {
+      const { id, state, revision, status } = job;
+      return statusOnly ? { ...NO_JOB, id, state, revision, status } : job;
+    });
+    const { isPaused, limits } = statusOnly ? newQueue() : queue;
+    return {
+      type: 'readJobs',
+      revision: this.#parts.keys.visibleRevision,
+      jobs: shown.map(recordOf),
+      next: bytesOf(listed.length > limit ? 'more' : ''),
+      counts: statusOnly ? [] : JOB_LISTS.map((name) => listOf(queue, name).length),
+      isPaused,
+      ...limits,
+    };
+  }
+
+  /**
+   * Ends the command, and changes the ordinary keys of its queues. False if another step has
+   * changed one of them. The caller must then roll back.
+   */
+  close(): boolean {
+    const { keys } = this.#parts;
+    for (const [root, { moves }] of this.#open) {
+      const doomed = [...moves.dropped].flatMap((id) => this.#stepsOfJob(root, id));
+      if (doomed.some(({ revision }) => revision > keys.revision)) return false;
+      for (const { key } of doomed) keys.delete(key);
+    }
+    for (const [key, value] of [...this.#open].flatMap(([root, { moves }]) =>
+      putsOf(root, moves),
+    )) {
+      if (keys.isChanged(key)) return false;
+      keys.put(key, value, null);
+    }
+    for (const [root, { queue, taken }] of this.#open) {
+      this.#queues.set(root, queue);
+      for (const { id, steps } of taken) {
+        for (const { key, revision, value } of this.#stepsOfJob(root, id)) {
+          const name = bytesOf(key.slice(`${stepsOf(root)}${id}/`.length));
+          steps.push({ name, modRevision: revision, value });
+        }
+      }
+    }
+    this.#open.clear();
+    return true;
+  }
+
+  /** Discards the changes of the current command. */
+  rollBack(): void {
+    this.#open.clear();
+  }
+
+  #opened(root: string): Open {
+    return this.#open.getOrInsertComputed(root, () => {
+      const { keys, logMs, leaseLives } = this.#parts;
+      const queue = copyOf(this.#queues.get(root) ?? newQueue());
+      const hasStep = (name: string): boolean => keys.at(stepsOf(root) + name) !== null;
+      const around = { revision: keys.revision + 1, logMs: logMs(), leaseLives, hasStep };
+      return { queue, moves: new Moves(queue, around), taken: [] };
+    });
+  }
+
+  #stepsOfJob(root: string, id: string): ReplayChange[] {
+    const steps = this.#parts.keys.below(`${stepsOf(root)}${id}/`);
+    return steps.sort((a, b) => (a.key < b.key ? -1 : 1));
+  }
+}
+
+/** The new events, and then the journal. */
+function putsOf(root: string, moves: Moves): (readonly [key: string, value: Uint8Array])[] {
+  const puts = [...moves.events].map(
+    ([name, value]) => [stepsOf(root) + name, bytesOf(value)] as const,
+  );
+  const journal = new ByteWriter();
+  for (const { change, id, status } of moves.lines) {
+    journal.u8(JOB_CHANGES.indexOf(change));
+    journal.bytes(bytesOf(id));
+    journal.bytes(bytesOf(status));
+  }
+  return moves.writesJournal ? [...puts, [`${root}id/%journal`, journal.view().slice()]] : puts;
+}
