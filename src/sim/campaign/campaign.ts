@@ -1,6 +1,7 @@
 import { Counters } from '../world/counters.ts';
 import { CALLS, Matrix } from '../world/matrix.ts';
 import { FAULT_KINDS } from '../world/plan.ts';
+import { MOVE_SITUATIONS } from './oracles/queues/replay-queues.ts';
 import { STEP_REFUSALS } from './oracles/replay-steps.ts';
 import {
   COMPOSITIONS,
@@ -33,6 +34,8 @@ export const MUST_HAPPEN: readonly string[] = [
   ...Object.keys(STEP_REFUSALS).map((reason) => `step: refused for ${reason}`),
   'step: move skipped a key',
   'step: rolled back',
+  ...MOVE_SITUATIONS,
+  'sometimes: queues drained',
   ...FAULT_KINDS.map((kind) => `fault: ${kind}`),
   'fault: crash at a disk step',
   'fault: crash right before a commit',
@@ -138,7 +141,9 @@ function situationsOf(call: string): string[] {
   const [kind, name] = call.split(' ');
   if (kind !== 'condition') return kind === 'step' ? [`step: ${name}`] : [];
   const relations =
-    name === 'unchangedSince' ? ['equal'] : ['equal', 'notEqual', 'greater', 'less'];
+    name === 'unchangedSince' || name === 'job'
+      ? ['equal']
+      : ['equal', 'notEqual', 'greater', 'less'];
   return relations.flatMap((is) =>
     ['held', 'failed'].map((end) => `${kind}: ${name} ${is} ${end}`),
   );

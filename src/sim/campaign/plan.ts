@@ -1,3 +1,4 @@
+import type { QueueLimits } from '../../api/index.ts';
 import { KV_LIMITS, type KvLimits } from '../../kv/index.ts';
 import { type ClusterChanges, type ClusterPlan, drawCluster, isCustomized } from '../world/plan.ts';
 import { Stream } from '../world/streams.ts';
@@ -48,7 +49,8 @@ export interface Workload {
 export interface ClerkPlan extends Workload {
   /** Session name; null: anonymous. */
   readonly session: string | null;
-  readonly work: 'appends' | 'registers' | 'pairs' | 'steps';
+  /** `moves` are random moves of queues. `shop` uses one queue as an application would. */
+  readonly work: 'appends' | 'registers' | 'pairs' | 'steps' | 'moves' | 'shop';
   /** Idle life of the session, milliseconds; null: longer than any run. */
   readonly sessionTtlMs: number | null;
   /** Bytes that a register's value is padded to. */
@@ -109,6 +111,8 @@ interface Sequels {
 export interface PlanChanges extends ClusterChanges, Partial<Sequels> {
   /** The number of clerks that send random transactions. */
   readonly stepClerks?: number;
+  /** Whether clerks use queues. Default: in one run of three, unless the plan is customized. */
+  readonly queues?: boolean;
   /** The number of watching applications. */
   readonly watchers?: number;
   /** The number of applications that use leases, locks and elections. */
@@ -132,6 +136,7 @@ export function drawPlan(seed: number, changes: PlanChanges = {}): Plan {
   const clerks = [
     ...drawClerks(new Stream(seed, 'plan clerks')),
     ...drawStepClerks(new Stream(seed, 'plan step clerks'), changes.stepClerks),
+    ...drawQueueClerks(new Stream(seed, 'plan queue clerks'), changes),
   ];
   return {
     ...drawCluster(seed, changes),
@@ -235,6 +240,29 @@ function drawStepClerks(stream: Stream, wanted?: number): ClerkPlan[] {
     timeoutMs: stream.pick([1_500, 5_000, 20_000]),
     valueBytes: 8,
   }));
+}
+
+function drawQueueClerks(stream: Stream, changes: PlanChanges): ClerkPlan[] {
+  const drawn = stream.chance(1 / 3) && !isCustomized(changes);
+  if (!(changes.queues ?? drawn)) return [];
+  return (['moves', 'shop', 'shop'] as const).map((work, i) => ({
+    name: `q${i + 1}`,
+    session: stream.chance(0.5) ? `queues-${i + 1}` : null,
+    sessionTtlMs: stream.pick([null, null, null, 4_000]),
+    work,
+    concurrency: stream.pick([1, 2, 2]),
+    thinkMs: stream.pick([100, 200]),
+    timeoutMs: stream.pick([1_500, 5_000, 20_000]),
+    valueBytes: 8,
+  }));
+}
+
+/** The limits of the shop's queue. Null if no clerk uses it. */
+export function drawShopLimits({ seed, clerks }: Plan): QueueLimits | null {
+  if (!clerks.some(({ work }) => work === 'shop')) return null;
+  const stream = new Stream(seed, 'plan shop');
+  const rateJobs = stream.pick([0, 2, 5]);
+  return { concurrency: stream.pick([0, 2, 4]), rateJobs, ratePerMs: rateJobs * 300 };
 }
 
 function drawEtcdClients(stream: Stream): Workload[] {

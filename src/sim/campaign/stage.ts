@@ -11,9 +11,10 @@ import { HolderActor, type HolderParts } from './actors/holder-actor.ts';
 import { WatchActor, type WatchParts, type WatchPlace } from './actors/watch-actor.ts';
 import { History } from './oracles/history.ts';
 import { LeaseJudge } from './oracles/lease-judge.ts';
+import { ShopJudge } from './oracles/queues/shop-judge.ts';
 import { Replay } from './oracles/replay.ts';
 import { Twins } from './oracles/twins.ts';
-import { fitsLongKeys, type Plan } from './plan.ts';
+import { drawShopLimits, fitsLongKeys, type Plan } from './plan.ts';
 
 /** A cluster with the campaign's callers and judges. */
 export interface Stage extends Cluster {
@@ -25,6 +26,8 @@ export interface Stage extends Cluster {
   readonly holders: readonly HolderActor[];
   /** Null: nobody has to log in. */
   readonly access: AccessCast | null;
+  /** Null: no clerk uses a queue. */
+  readonly shop: ShopJudge | null;
   /** The replay of the committed log. */
   readonly replay: Replay;
 }
@@ -51,7 +54,9 @@ export function setStage(plan: Plan, options: ClusterOptions): Stage {
   });
   execute(replay, { plan, world, oracle, counters, access });
   const endpoints = plan.isBalanced === true ? BALANCER : observer.endpoints;
-  const ofClerks = { ...shared, network: clients, history, replay, endpoints };
+  const shop = shopOf(plan, { oracle, replay });
+  const wallMs = (): number => wallMsOf(fleet.members);
+  const ofClerks = { ...shared, network: clients, history, replay, endpoints, shop, wallMs };
   const traits = { usersChange: plan.access !== null, fitsLongKeys: fitsLongKeys(plan) };
   const clerks = plan.clerks.map((clerk) => new ClerkActor(clerk, { ...ofClerks, ...traits }));
   const etcdClients = plan.etcdClients.map(
@@ -62,7 +67,18 @@ export function setStage(plan: Plan, options: ClusterOptions): Stage {
   cluster.snapshotWatchers.add((id, phase) =>
     tellOfInstall(watchers, { host: names.get(id) ?? '', phase }),
   );
-  return { ...cluster, plan, history, replay, clerks, etcdClients, watchers, holders, access };
+  return {
+    ...cluster,
+    plan,
+    history,
+    replay,
+    clerks,
+    etcdClients,
+    watchers,
+    holders,
+    access,
+    shop,
+  };
 }
 
 /** Executes committed entries in three more ways. All must match the members' state. */
@@ -80,6 +96,22 @@ function execute(
     twins.apply(entry);
     oracle.expectState(entry.index, twins.stateHash);
   });
+}
+
+function shopOf(
+  plan: Plan,
+  { oracle, replay }: Pick<Stage, 'oracle' | 'replay'>,
+): ShopJudge | null {
+  const limits = drawShopLimits(plan);
+  if (limits === null) return null;
+  const shop = new ShopJudge(limits);
+  oracle.commitWatchers.add(() => shop.committed(replay));
+  return shop;
+}
+
+/** The leader's wall time, or 0. Clocks differ by minutes, so few other due times come in a run. */
+function wallMsOf(members: readonly SimMember[]): number {
+  return Math.floor(members.find(({ isLeader }) => isLeader)?.process?.clock.wallMs() ?? 0);
 }
 
 function holdersOf(

@@ -5,17 +5,20 @@ import {
   KvError,
   type Resolution,
   type Step,
+  type TxnOutcome,
+  type TxnRequest,
 } from '../../../client/index.ts';
 import { coreOf } from '../../../client/internal.ts';
-import { utf8Bytes } from '../../../lib/index.ts';
+import { assert, utf8Bytes } from '../../../lib/index.ts';
 import type { Oracle } from '../../world/observers/oracle.ts';
 import type { Process } from '../../world/process.ts';
 import type { Ending } from '../../world/recording.ts';
 import type { Stream } from '../../world/streams.ts';
 import { Violation } from '../../world/violation.ts';
 import { isWithheld } from '../access/judge.ts';
-import { judgeDelete, judgeResult, judgeWrite } from '../oracles/answer-judge.ts';
+import { judgeDelete, judgeOutcome, judgeWrite } from '../oracles/answer-judge.ts';
 import type { CallEnd, History } from '../oracles/history.ts';
+import type { ShopJudge } from '../oracles/queues/shop-judge.ts';
 import type { ClerkPlan } from '../plan.ts';
 import {
   type ApplicationParts,
@@ -26,6 +29,8 @@ import {
   startProcess,
 } from './application.ts';
 import { OldSeqs } from './old-seqs.ts';
+import { MoveDraws } from './queues/move-draws.ts';
+import { ShopClient } from './queues/shop-client.ts';
 import { STEP_LEASES, StepDraws } from './step-draws.ts';
 
 /** Probability that a clerk without calls under way is closed after a call. */
@@ -65,6 +70,9 @@ export interface ClerkParts extends ApplicationParts {
   readonly usersChange: boolean;
   /** The log has room for entries with several keys of 64 KiB. */
   readonly fitsLongKeys: boolean;
+  readonly shop: ShopJudge | null;
+  /** The wall time of the leader. */
+  readonly wallMs: () => number;
 }
 
 /** An application with a production `Clerk` that calls, waits and calls again. */
@@ -72,7 +80,8 @@ export class ClerkActor {
   readonly plan: ClerkPlan;
   readonly #parts: ClerkParts;
   readonly #stream: Stream;
-  readonly #draws: StepDraws;
+  readonly #draws: StepDraws | MoveDraws;
+  readonly #shopClients = new WeakMap<Clerk, ShopClient>();
   readonly #oldSeqs: OldSeqs;
   #process: Process | null = null;
   readonly #pending = new Map<Process, number>();
@@ -90,7 +99,10 @@ export class ClerkActor {
     this.#parts = parts;
     this.#stream = parts.world.stream(`clerk ${plan.name}`);
     this.#oldSeqs = new OldSeqs(parts, this.#stream);
-    this.#draws = new StepDraws(this.#stream, parts.replay, parts.fitsLongKeys);
+    this.#draws =
+      plan.work === 'moves'
+        ? new MoveDraws(this.#stream, parts.replay, parts.wallMs)
+        : new StepDraws(this.#stream, parts.replay, parts.fitsLongKeys);
   }
 
   get process(): Process | null {
@@ -241,21 +253,44 @@ export class ClerkActor {
         return this.#register(label, clerk);
       case 'steps':
         return this.#transact(label, clerk);
+      case 'moves':
+        return this.#parts.replay.hasQueues ? this.#transact(label, clerk) : this.#look(clerk);
+      case 'shop':
+        return this.#parts.replay.hasQueues ? this.#shop(label, clerk) : this.#look(clerk);
     }
   }
 
-  /** Sends a random transaction, and compares its whole outcome with the replay's. */
   async #transact(label: string, clerk: Clerk): Promise<void> {
     if (this.#stream.chance(GRANTS)) {
       await clerk.leases.grant({ id: this.#stream.pick(STEP_LEASES), ttlMs: 2_000 });
       return;
     }
-    const { seq, ...outcome } = await clerk.txn(this.#draws.txn(), { as: 'bytes' });
+    await this.#send(label, clerk, this.#draws.txn());
+  }
+
+  #shop(name: string, clerk: Clerk): Promise<void> {
+    const { shop: judge } = this.#parts;
+    assert(judge !== null, 'the shop has no judge');
+    const client = this.#shopClients.getOrInsertComputed(clerk, () => {
+      const send = this.#send.bind(this, name);
+      return new ShopClient({ ...this.#parts, name, clerk, stream: this.#stream, judge, send });
+    });
+    return client.call();
+  }
+
+  /** Sends a transaction, and compares its whole outcome with the replay's. */
+  async #send(label: string, clerk: Clerk, request: TxnRequest): Promise<TxnOutcome<'bytes'>> {
+    const told = await clerk.txn(request, { as: 'bytes' });
+    const { seq, ...outcome } = told;
     this.#revision = outcome.revision;
     this.#acknowledged(clerk, seq);
     const { session } = coreOf(clerk);
-    if (session === null) return;
-    judgeResult(label, this.#parts.replay.expectedOf(session.id, seq), { type: 'txn', ...outcome });
+    if (session === null) return told;
+    judgeOutcome(label, this.#parts.replay.expectedOf(session.id, seq), {
+      type: 'txn',
+      ...outcome,
+    });
+    return told;
   }
 
   async #look(clerk: Clerk): Promise<void> {

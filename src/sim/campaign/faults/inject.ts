@@ -279,7 +279,7 @@ export class Injector {
     return { what, lastsMs };
   }
 
-  /** Changes a machine's wall clock. Nothing may depend on that clock. */
+  /** Changes a machine's wall clock. Only the due times of jobs may depend on that clock. */
   #wallJump(stream: Stream): Harm | null {
     const member = this.#machines.anyMember(stream);
     const clerk = this.#anyClerk(stream);

@@ -7,6 +7,7 @@ import { Violation } from '../../world/violation.ts';
 import { plainClerkIo } from '../actors/application.ts';
 import { handOversMax } from '../preference.ts';
 import type { Stage } from '../stage.ts';
+import { drainQueues } from './queues/drain.ts';
 import { isLastingQuorum } from './quorums.ts';
 
 /** Bounds, in multiples of the longest election timeout. */
@@ -54,6 +55,7 @@ export async function proveLiveness(stage: Stage): Promise<ReadonlyMap<string, s
     throw new Violation('every call ends', what);
   }
   await endLeases(stage, ENDS_WITHIN * electionMs);
+  await drainQueues(stage, ENDS_WITHIN * electionMs);
   const values = await readEverything(stage, ENDS_WITHIN * electionMs);
   await catchUpAll(stage, ENDS_WITHIN * electionMs + CATCH_UP_MS / (1 - plan.skewMax));
   await proveAgreement(stage, core, ENDS_WITHIN * electionMs);

@@ -1,0 +1,166 @@
+import { type JobMove, type JobRecord, MOVES, READ_JOBS } from '../../../../api/index.ts';
+import { type Clerk, createClerk, type Step } from '../../../../client/index.ts';
+import { jobCondition, queueResultOf, queueStep } from '../../../../client/internal.ts';
+import { bytesKey } from '../../../../lib/index.ts';
+import type { Process } from '../../../world/process.ts';
+import { Violation } from '../../../world/violation.ts';
+import { fail, later, plainClerkIo } from '../../actors/application.ts';
+import { DRAWN_ROOTS, DURATION_MS_MAX } from '../../actors/queues/move-draws.ts';
+import type { Stage } from '../../stage.ts';
+import { bytesOf, isIn, type Job } from './job.ts';
+import { countEnd, SHOP, SHOP_SPACE, type ShopJudge } from './shop-judge.ts';
+
+const SHOP_ROOT = SHOP_SPACE + SHOP;
+const ROOTS = [SHOP_ROOT, ...DRAWN_ROOTS];
+const POLL_MS = 250;
+/** No queue has this many jobs. */
+const JOBS_MAX = 200;
+/** The whole drain may take as long as so many waits for upkeep. */
+const WAITS_MAX = 20;
+/** The worker does not renew its lease, and no call gives up. */
+const FOR_EVER_MS = 2 ** 30;
+
+/**
+ * After the faults, all leases have ended. The leader must then do all upkeep by itself, and one
+ * worker must be able to finish every job. In the end, the shop's promises are judged.
+ * @throws Violation
+ */
+export async function drainQueues(stage: Stage, limitMs: number): Promise<void> {
+  const { world, observer, replay, shop, plan } = stage;
+  if (shop === null || !replay.hasQueues) return;
+  const process = world.process('drain', { offsetMs: 0, rate: 1 });
+  const upkeepMs = limitMs + (2 * DURATION_MS_MAX) / (1 - plan.skewMax);
+  const options = { endpoints: observer.endpoints, requestTimeoutMs: FOR_EVER_MS };
+  let isOver = false;
+  world.movePromises();
+  createClerk(options, plainClerkIo(observer.network, process))
+    .then((clerk) => new Drain({ stage, shop, process, clerk, upkeepMs }).run())
+    .then(
+      () => {
+        isOver = true;
+      },
+      (error: unknown) => fail(world, 'every job ends', error),
+    );
+  const hasEnded = await world.run(WAITS_MAX * upkeepMs, () => isOver);
+  process.kill();
+  if (!hasEnded) throw new Violation('every job ends', 'the queues are still not empty');
+}
+
+interface DrainParts {
+  readonly stage: Stage;
+  readonly shop: ShopJudge;
+  readonly process: Process;
+  readonly clerk: Clerk;
+  /** The time that the leader has for due upkeep. */
+  readonly upkeepMs: number;
+}
+
+class Drain {
+  readonly #parts: DrainParts;
+
+  constructor(parts: DrainParts) {
+    this.#parts = parts;
+  }
+
+  /** A command that was in doubt may still add a job, so it repeats until a read finds none. */
+  async run(): Promise<void> {
+    const { clerk, shop, stage } = this.#parts;
+    for (;;) {
+      await this.#awaitUpkeep();
+      const reads = ROOTS.map((root) =>
+        queueStep({ ...READ_JOBS, root: bytesOf(root), limit: JOBS_MAX }),
+      );
+      const { results } = await clerk.txn({
+        success: [{ range: { prefix: SHOP_SPACE } }, ...reads],
+      });
+      const [keys, ...pages] = results;
+      const left = pages.map((page) => queueResultOf('readJobs', page).jobs);
+      if (keys?.type === 'range' && left.flat().length === 0) {
+        stage.counters.add('sometimes: queues drained');
+        return shop.finish(keys.entries);
+      }
+      const { id: lease } = await clerk.leases.grant({ ttlMs: FOR_EVER_MS });
+      let moved = 0;
+      for (const [i, root] of ROOTS.entries())
+        moved += await this.#finish(root, left[i] ?? [], lease);
+      await clerk.leases.revoke(lease);
+      if (moved === 0 && !this.#jobs().some(needsUpkeep)) {
+        const stuck = left.flat().map(({ id, state }) => `${bytesKey(id)} is ${state}`);
+        throw new Violation('every job ends', stuck.join(', '));
+      }
+    }
+  }
+
+  /** Makes no call meanwhile, because each entry reminds the leader of its ticks. */
+  async #awaitUpkeep(): Promise<void> {
+    const { stage, process, upkeepMs } = this.#parts;
+    const { world, members } = stage;
+    const untilMs = world.nowMs + 2 * upkeepMs;
+    for (;;) {
+      const jobs = this.#jobs().filter(needsUpkeep);
+      const [first] = jobs;
+      if (first === undefined) return;
+      if (world.nowMs > untilMs) {
+        throw new Violation('the leader does the upkeep', `${first.id} is still ${first.state}`);
+      }
+      await new Promise<void>((resolve) => later(world, process, POLL_MS, resolve));
+      if (jobs.some(({ state }) => state !== 'delayed')) continue;
+      // A due time may stem from a clock that was days ahead. So all clocks catch up with it.
+      const dueMs = Math.max(...jobs.map((job) => job.dueMs));
+      for (const { process: one } of members) {
+        one?.jumpWall(Math.max(0, dueMs - POLL_MS - one.clock.wallMs()));
+      }
+    }
+  }
+
+  /** Retries the failed jobs, and completes all that it can take. Returns 0 if no job has moved. */
+  async #finish(root: string, jobs: readonly JobRecord[], lease: bigint): Promise<number> {
+    const { clerk } = this.#parts;
+    const step = (...moves: JobMove[]): Step =>
+      queueStep({ type: 'jobs', root: bytesOf(root), moves });
+    if (jobs.length === 0) return 0;
+    const retries = jobs
+      .filter(({ state }) => state === 'failed')
+      .map(({ id, revision }) => ({ ...MOVES.requeue, id, revision, isForced: true }));
+    const removals = (root === SHOP_ROOT ? [] : deadlocked(jobs)).map(
+      ({ id, revision }) => ({ ...MOVES.end, id, revision, state: 'removed' }) as const,
+    );
+    await clerk.txn({ success: [step(MOVES.limit, MOVES.pause, ...removals, ...retries)] });
+    for (let moved = removals.length + retries.length; ;) {
+      const { results } = await clerk.txn({
+        success: [step({ ...MOVES.take, lease, slots: JOBS_MAX })],
+      });
+      const taken = queueResultOf('jobs', results[0]).results[0]?.jobs ?? [];
+      if (taken.length === 0) return moved;
+      moved += taken.length;
+      await clerk.txn({
+        compares: taken.map(({ id, revision }) => jobCondition(bytesOf(root), id, revision)),
+        success: taken.flatMap(({ id, revision }) => [
+          step({ ...MOVES.end, id, revision, keepMs: 500 }),
+          ...(root === SHOP_ROOT ? [countEnd(SHOP_SPACE, bytesKey(id))] : []),
+        ]),
+      });
+    }
+  }
+
+  #jobs(): readonly Job[] {
+    return ROOTS.flatMap((root) => this.#parts.stage.replay.queues.jobsOf(root));
+  }
+}
+
+/**
+ * The ordered successors whose predecessor waits for a place. Such a job may hold that place, and
+ * the rules do not resolve this (docs/internals/QUEUE-MOVES.md).
+ */
+function deadlocked(jobs: readonly JobRecord[]): JobRecord[] {
+  const waiting = jobs.filter(({ state }) => state === 'waiting');
+  const keys = waiting.map(({ deduplication }) => bytesKey(deduplication)).filter(Boolean);
+  return jobs.filter(({ state, group, groupConcurrency, deduplication }) => {
+    const isOrdered = group.length > 0 && groupConcurrency === 0;
+    return state === 'delayed' && isOrdered && keys.includes(bytesKey(deduplication));
+  });
+}
+
+function needsUpkeep(job: Job): boolean {
+  return isIn(job, 'running', 'stopping', 'done') || (job.state === 'delayed' && job.dueMs > 0);
+}

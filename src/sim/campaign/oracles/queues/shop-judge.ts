@@ -1,0 +1,143 @@
+import type { JobRecord, QueueLimits } from '../../../../api/index.ts';
+import type { Entry, Step } from '../../../../client/index.ts';
+import { bytesKey } from '../../../../lib/index.ts';
+import { Violation } from '../../../world/violation.ts';
+import { stepsOf } from './job.ts';
+
+/*
+ * Judges the promises of a queue by what its clients see. It knows no rule of a move, so it also
+ * finds a mistake that the state machine and its model share.
+ *
+ * The *shop* is the queue that only well-behaved clients use. They keep a *ledger* of ordinary
+ * keys, in the transactions of their moves:
+ *
+ *   added/ID    the job's ordered group, or nothing. An add with a deduplication key has no entry.
+ *   ended/ID    counts the completions and cancellations
+ *   left/ID     the job has failed or was cancelled, and so has left the order of its group
+ */
+
+/** Some clients make this their namespace. The other names lie inside it. */
+export const SHOP_SPACE = 'xq/';
+export const SHOP = 'shop/';
+export const LEDGER = 'ledger/';
+
+/** The step that counts the end of a job. Its transaction must have the job's fence. */
+export function countEnd(space: string, id: string): Step {
+  return { increment: `${space}${LEDGER}ended/${id}` };
+}
+
+/** The revisions in which a worker is known to have had a job. */
+export interface Hold {
+  readonly job: JobRecord;
+  /** The revision of the last fenced move that succeeded. The hold includes only earlier ones. */
+  until: number;
+  /** The worker has called the handler. */
+  hasStarted: boolean;
+}
+
+/** The judge of one run. */
+export class ShopJudge {
+  /** The same for the whole run. */
+  readonly limits: QueueLimits;
+  readonly #holds: Hold[] = [];
+  /** The revision in which a job's step was stored, by the job's id. */
+  readonly #steps = new Map<string, number>();
+  /** The log time of each revision. */
+  readonly #times: number[] = [];
+
+  constructor(limits: QueueLimits) {
+    this.limits = limits;
+  }
+
+  /** Call it after each committed entry. */
+  committed({ revision, logMs }: { readonly revision: number; readonly logMs: number }): void {
+    while (this.#times.length <= revision) this.#times.push(logMs);
+  }
+
+  /** The worker keeps the result up to date. @throws Violation */
+  taken(job: JobRecord): Hold {
+    const id = bytesKey(job.id);
+    const storedAt = this.#steps.get(id) ?? Infinity;
+    if (storedAt < job.revision && !job.steps.some(({ name }) => bytesKey(name) === `${id}/step`)) {
+      throw new Violation('a take brings the stored steps', `${id} lacks that of ${storedAt}`);
+    }
+    const hold = { job, until: job.revision, hasStarted: false };
+    this.#holds.push(hold);
+    return hold;
+  }
+
+  stepStored(id: string, revision: number): void {
+    this.#steps.set(id, revision);
+  }
+
+  /** Call it when the shop is empty, with all keys of the shop and the ledger. @throws Violation */
+  finish(entries: readonly Entry[]): void {
+    const below = (folder: string): Map<string, Entry> => {
+      const prefix = SHOP_SPACE + folder;
+      const found = entries.filter(({ key }) => key.startsWith(prefix));
+      return new Map(found.map((entry) => [entry.key.slice(prefix.length), entry]));
+    };
+    const [step] = below(stepsOf(SHOP)).keys();
+    if (step !== undefined) throw new Violation('steps end with their job', `${step} is left`);
+    const [added, ended] = [below(`${LEDGER}added/`), below(`${LEDGER}ended/`)];
+    for (const id of [...added.keys(), ...ended.keys()]) {
+      const ends = ended.get(id)?.value ?? '0';
+      if (ends !== '1') throw new Violation('a job ends once', `${id} has ended ${ends} times`);
+    }
+    for (const id of below(`${LEDGER}left/`).keys()) added.delete(id);
+    judgeOrder(added, ended);
+    this.#judgeHolds();
+    this.#judgeRate();
+  }
+
+  /** The most jobs run just after a take. */
+  #judgeHolds(): void {
+    for (const { job } of this.#holds) {
+      const { revision } = job;
+      const holds = this.#holds.filter(
+        (one) => one.job.revision <= revision && revision < one.until,
+      );
+      const judge = (limit: string, count: number, most: number): void => {
+        if (count <= most) return;
+        const what = `${count} jobs at revision ${revision} exceed the ${limit} of ${most}`;
+        throw new Violation('limits hold', what);
+      };
+      // A job may run again beside its own lingering handler, so each id counts once.
+      const sharing = (field: 'group' | 'deduplication'): number => {
+        const name = bytesKey(job[field]);
+        const others = holds.filter((one) => name !== '' && bytesKey(one.job[field]) === name);
+        return new Set(others.map((one) => bytesKey(one.job.id))).size;
+      };
+      judge('concurrency', holds.length, this.limits.concurrency || Infinity);
+      judge("group's limit", sharing('group'), Math.max(1, job.groupConcurrency));
+      judge("deduplication key's limit", sharing('deduplication'), 1);
+    }
+  }
+
+  #judgeRate(): void {
+    const { rateJobs, ratePerMs } = this.limits;
+    const started = this.#holds.filter(({ hasStarted }) => hasStarted);
+    const times = started.map(({ job }) => this.#times[job.revision] ?? 0).sort((a, b) => a - b);
+    for (const [i, timeMs] of times.entries()) {
+      const spanMs = (times[i + rateJobs] ?? Infinity) - timeMs;
+      if (spanMs >= ratePerMs) continue;
+      const what = `${rateJobs + 1} starts in ${spanMs} ms exceed ${rateJobs} in ${ratePerMs} ms`;
+      throw new Violation('limits hold', what);
+    }
+  }
+}
+
+function judgeOrder(added: ReadonlyMap<string, Entry>, ended: ReadonlyMap<string, Entry>): void {
+  const lastEnds = new Map<string, number>();
+  const inOrder = [...added].sort(([, a], [, b]) => a.createRevision - b.createRevision);
+  for (const [id, { value: group }] of inOrder) {
+    const endedAt = ended.get(id)?.createRevision ?? 0;
+    if (group !== '' && endedAt <= (lastEnds.get(group) ?? 0)) {
+      throw new Violation(
+        'an ordered group runs in order',
+        `${id} has overtaken a job of ${group}`,
+      );
+    }
+    lastEnds.set(group, endedAt);
+  }
+}
