@@ -26,6 +26,8 @@ const NAMES = [
   'an entry is skipped when it is applied',
   'reads come from a cache that no write clears',
   'the condition version takes a missing key for version 1',
+  'the move end accepts the fence of an earlier take',
+  'the move tick is not asked for when a lease ends',
   'a client that was replaced is not fenced',
   'answers are dropped before the client has them',
   'a command is acknowledged although its leader was deposed',

@@ -11,6 +11,7 @@ import { MACHINE_BUGS } from './machine.ts';
 import { MEMBER_BUGS } from './members.ts';
 import { MESSAGE_BUGS } from './messages.ts';
 import { PART_BUGS } from './parts.ts';
+import { QUEUE_BUGS } from './queues.ts';
 import { RAFT_BUGS } from './raft.ts';
 import { RESOURCE_BUGS } from './resources.ts';
 import { CLIENT_BUGS, SERVICE_BUGS } from './service.ts';
@@ -36,6 +37,7 @@ export const BUGS: readonly Bug[] = [
   ...FOUNDER_BUGS,
   ...MACHINE_BUGS,
   ...STEP_BUGS,
+  ...QUEUE_BUGS,
   ...FORWARDING_BUGS,
   ...SERVICE_BUGS,
   ...CLIENT_BUGS,
