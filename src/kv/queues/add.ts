@@ -17,8 +17,10 @@ export function add(queue: Queue, move: AddJob): JobMoveResult {
     const last = pendingOf(queue, key.next === '' ? key.first : key.next);
     if (last === null) key.first = id;
     else if (!move.replaces) return { ...only('kept'), id: bytesOfText(last.id) };
-    else if (last.hasBegun || last.state === 'running') key.next = id;
-    else return { ...only(replace(queue, last, move)), id: bytesOfText(last.id) };
+    else if (!last.hasBegun && last.state !== 'running')
+      return { ...only(replace(queue, last, move)), id: bytesOfText(last.id) };
+    else if (couldBlock(move, last)) return { ...only('otherGroup'), id: bytesOfText(last.id) };
+    else key.next = id;
   }
   const job = queue.newJob(id);
   job.seq = queue.head.nextSeq++;
@@ -37,6 +39,11 @@ export function add(queue: Queue, move: AddJob): JobMoveResult {
   queue.note('pending', job);
   enqueue(queue, job);
   return only('ok');
+}
+
+/** An ordered successor could hold the place that the job before it needs for its next run. */
+function couldBlock({ group, groupConcurrency }: AddJob, first: Job): boolean {
+  return group.length > 0 && groupConcurrency === 0 && first.groupConcurrency > 0;
 }
 
 /** The job with this id, unless there is none or it has failed. */

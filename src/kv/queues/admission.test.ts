@@ -128,6 +128,21 @@ test('a job that has begun gets one successor, which starts after its end', () =
   expect(readable(q.taken())).toMatchObject([{ id: 'b', data: 'last' }]);
 });
 
+test('no priority lets a job pass in the line of an ordered group', () => {
+  q.addAll('a b', ordered);
+  q.addAll('c', { ...ordered, priority: 1 });
+  q.on('a', 'end');
+  expect(q.take()).toBe('b');
+});
+
+test('an ordered successor cannot take the place that the job before it will need', () => {
+  q.addAll('a', { ...edit, ...ordered, groupConcurrency: 2 });
+  q.take();
+  q.on('a', 'requeue', { dueMs: 5 });
+  expect(q.do('add', { id: 'b', ...edit, ...ordered })).toBe('otherGroup');
+  expect(q.do('add', { id: 'b', ...edit, ...ordered, groupConcurrency: 1 })).toBe('ok');
+});
+
 test('the key stays taken after the cancel of a successor', () => {
   q.addAll('a', edit);
   q.take();

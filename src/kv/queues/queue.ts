@@ -229,7 +229,7 @@ export class Queue {
       list.set('', rank, job.isAhead ? job.turn : seq, id);
       if (job.groupConcurrency > 0) this.list('placed').set(sized(job.group), rank, seq, id);
     } else if (state === 'waiting') {
-      list.set(sized(job.group), rank, seq, id);
+      list.set(sized(job.group), job.isOrdered ? LAST_RANK : rank, seq, id);
       this.group(job.group).waiting += by;
     } else if (state === 'delayed') list.set('', job.dueMs === 0 ? NEVER : job.dueMs, seq, id);
     else if (state === 'done') list.set('', job.endMs, seq, id);

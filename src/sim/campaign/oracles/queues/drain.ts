@@ -122,11 +122,8 @@ class Drain {
     const retries = jobs
       .filter(({ state }) => state === 'failed')
       .map(({ id, revision }) => ({ ...MOVES.requeue, id, revision, isForced: true }));
-    const removals = (root === SHOP_ROOT ? [] : deadlocked(jobs)).map(
-      ({ id, revision }) => ({ ...MOVES.end, id, revision, state: 'removed' }) as const,
-    );
-    await clerk.txn({ success: [step(MOVES.limit, MOVES.pause, ...removals, ...retries)] });
-    for (let moved = removals.length + retries.length; ;) {
+    await clerk.txn({ success: [step(MOVES.limit, MOVES.pause, ...retries)] });
+    for (let moved = retries.length; ;) {
       const { results } = await clerk.txn({
         success: [step({ ...MOVES.take, lease, slots: JOBS_MAX })],
       });
@@ -146,19 +143,6 @@ class Drain {
   #jobs(): readonly Job[] {
     return ROOTS.flatMap((root) => this.#parts.stage.replay.queues.jobsOf(root));
   }
-}
-
-/**
- * The ordered successors whose predecessor waits for a place. Such a job may hold that place, and
- * the rules do not resolve this (docs/internals/QUEUE-MOVES.md).
- */
-function deadlocked(jobs: readonly JobRecord[]): JobRecord[] {
-  const waiting = jobs.filter(({ state }) => state === 'waiting');
-  const keys = waiting.map(({ deduplication }) => bytesKey(deduplication)).filter(Boolean);
-  return jobs.filter(({ state, group, groupConcurrency, deduplication }) => {
-    const isOrdered = group.length > 0 && groupConcurrency === 0;
-    return state === 'delayed' && isOrdered && keys.includes(bytesKey(deduplication));
-  });
 }
 
 function needsUpkeep(job: Job): boolean {

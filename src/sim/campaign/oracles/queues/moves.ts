@@ -112,6 +112,9 @@ export class Moves {
     const { type, replaces, delayMsMax, ...fields } = add;
     const job = { ...NO_JOB, ...fields, order: ++queue.counter };
     if (job.group === '') job.groupConcurrency = 0;
+    if (last !== undefined && isOrdered(job) && last.groupConcurrency > 0) {
+      return { outcome: 'otherGroup', id: last.id };
+    }
     queue.jobs.push(job);
     if (add.deduplication !== '') this.#claim(job, last === undefined ? 'holder' : 'successor');
     this.#admission.admit(job);

@@ -43,7 +43,11 @@ const RANKS: Record<JobList | 'all', Parameters<typeof sorted>[1][]> = {
   all: [({ id }) => id],
   ahead: [urgencyOf, ({ since }) => since],
   ready: [urgencyOf],
-  waiting: [({ group }) => group.length, ({ group }) => group, urgencyOf],
+  waiting: [
+    ({ group }) => group.length,
+    ({ group }) => group,
+    (job) => urgencyOf(isOrdered(job) ? { ...job, priority: 0 } : job),
+  ],
   delayed: [({ dueMs }) => dueMs || Infinity],
   running: [({ lease }) => lease],
   stopping: [({ lease }) => lease],
