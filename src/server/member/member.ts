@@ -411,6 +411,11 @@ export class Member {
     return this.#tasks.housekeeping.tally;
   }
 
+  /** True while a compaction or a new quota needs further entries. */
+  get hasSteps(): boolean {
+    return this.#state.machine.hasSteps;
+  }
+
   get footprint() {
     return this.#tasks.housekeeping.footprint;
   }

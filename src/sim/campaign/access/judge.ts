@@ -29,6 +29,8 @@ const UNDECIDED: ReadonlySet<ErrorCode> = new Set([
   'OVERLOADED',
   'REQUEST_TIMEOUT',
   'NO_SPACE',
+  // A member has read a damaged row, perhaps that of a role.
+  'BAD_PEER',
 ]);
 
 /** An answer that was given, and when to judge it. */
@@ -49,6 +51,7 @@ export class AccessJudge {
   /** Answers to each command of the log. */
   readonly #answers = new Map<string, string[]>();
   #given: Given[] = [];
+  #isFinishing = false;
 
   constructor(parts: {
     readonly world: World;
@@ -94,7 +97,7 @@ export class AccessJudge {
       },
       read: (query, reply) => {
         // The caller may know every entry that any member has applied.
-        const from = this.#replay.access.index;
+        const from = query.serializable ? service.status().appliedIndex : this.#replay.access.index;
         return service.read(query, (answer) => {
           const to = service.status().appliedIndex;
           const verdict = verdictIn(answer);
@@ -109,6 +112,7 @@ export class AccessJudge {
 
   /** Call this after the last request. @throws Violation */
   finish(): void {
+    this.#isFinishing = true;
     for (const { judge } of this.#given) if (!judge()) this.#fail('an answer without its entry');
     this.#given = [];
   }
@@ -146,7 +150,7 @@ export class AccessJudge {
 
   #judgeQuery(
     who: string,
-    { caller, query, serializable }: Query,
+    { caller, query }: Query,
     told: { readonly from: number; readonly to: number; readonly verdict: Verdict },
   ): boolean {
     const { access } = this.#replay;
@@ -161,11 +165,12 @@ export class AccessJudge {
       const isAllowed = mayDo(rights, ownerOf(rights, caller), needs);
       return verdict === (isAllowed ? null : 'PERMISSION_DENIED');
     };
-    const isFresh = serializable || from <= to;
-    if (isFresh && access.between(serializable ? to : from, to).some(mayBe)) {
+    // While a member pauses in its next entry, queries see the finished commands of that entry.
+    if (from <= to && access.between(from, to + 1).some(mayBe)) {
       this.#counters.add(`access: query ${verdict ?? 'allowed'}`);
       return true;
     }
+    if (from <= to && access.index === to && !this.#isFinishing) return false;
     const what = `${who}, ${caller?.user} of ${caller?.revision}: ${verdict ?? 'allowed'}`;
     throw new Violation('queries are allowed by rights in force', `${what}, ${from} to ${to}`);
   }

@@ -15,7 +15,7 @@ interface Token {
 
 /**
  * Replays users and roles from the log, by the rules of etcd and docs/internals/STATE.md. It keeps
- * the rights after every entry, because a query may have been answered from any of these states.
+ * the rights after every command, because a query may have been answered from any of these states.
  */
 export class ReplayAccess {
   #now = NO_RIGHTS;
@@ -24,6 +24,8 @@ export class ReplayAccess {
   readonly #past: { readonly index: number; readonly rights: Rights }[] = [
     { index: 0, rights: NO_RIGHTS },
   ];
+  /** The rights before each command of the unfinished entry. */
+  readonly #within: Rights[] = [];
   #index = 0;
 
   /** In force after the last command. */
@@ -44,10 +46,12 @@ export class ReplayAccess {
   /** Completes the entry at `index`, so queries see its effects. */
   endEntry(index: number): void {
     this.#index = index;
-    if (this.#past.at(-1)?.rights !== this.#now) this.#past.push({ index, rights: this.#now });
+    for (const rights of [...this.#within.splice(0), this.#now]) {
+      if (this.#past.at(-1)?.rights !== rights) this.#past.push({ index, rights });
+    }
   }
 
-  /** The rights in force after each entry in this inclusive range. */
+  /** The rights in force from the end of entry `from` to the end of entry `to`. */
   between(from: number, to: number): readonly Rights[] {
     const found: Rights[] = [];
     for (let i = this.#past.length - 1; i >= 0; i--) {
@@ -60,6 +64,7 @@ export class ReplayAccess {
 
   /** Executes an authorized command. Returns null on success. */
   execute(command: AuthCommand, logMs: number): AuthRefusal | null {
+    this.#within.push(this.#now);
     switch (command.type) {
       case 'userAdd':
         return this.#addUser(command);

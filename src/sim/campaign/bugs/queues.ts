@@ -22,7 +22,7 @@ function inFile(file: string, ...bugs: [name: string, find: string, put: string]
 const IN_MOVES: readonly Bug[] = [
   ...inFile(
     'kv/queues/add.js',
-    ['the move add replaces a job that has begun', 'last.hasBegun || ', ''],
+    ['the move add replaces a job that has begun', '!last.hasBegun && ', ''],
     [
       'the move add postpones a replaced job without limit',
       'Math.min(move.dueMs, latestMs)',

@@ -270,6 +270,8 @@ function describe(core: readonly SimMember[]): string {
     .join(', ');
 }
 
+/** A compaction takes an entry for each of its steps, and may outlast the clients. */
+const STEPS_END_WITHIN_MS = 60_000;
 /** How long members are left alone while their messages are counted. */
 const QUIET_MS = 5_000;
 /**
@@ -286,6 +288,7 @@ const CLOSES_WITHIN_MS = 60_000;
  */
 async function proveRest(stage: Stage, core: readonly SimMember[]): Promise<void> {
   const { world, peers, plan } = stage;
+  await world.run(STEPS_END_WITHIN_MS, () => !core.some(({ member }) => member?.hasSteps));
   peers.countAnew();
   await world.run(QUIET_MS);
   const heartbeatsMax = 1_000 / plan.timing.heartbeatMs / (1 - plan.skewMax);
