@@ -142,7 +142,7 @@ export class AccessJudge {
   #judgeCommand(who: string, print: string, answer: Uint8Array): boolean {
     const answers = this.#answers.get(print);
     if (answers?.includes(printOf(answer)) === true) return true;
-    if (isUndecided(answer)) return true;
+    if (isUndecided(answer) || isRenewal(answer)) return true;
     if (answers === undefined) return false;
     const what = `${who} was told ${JSON.stringify(describe(answer))}`;
     throw new Violation('nobody gets the answer of another command', what);
@@ -204,6 +204,11 @@ function isUndecided(answer: Uint8Array): boolean {
   if (isAuthCommand(answer)) return false;
   const decoded = decodeAnswer(answer);
   return decoded.type === 'error' && UNDECIDED.has(decoded.code);
+}
+
+/** A member that is behind answers it from a forecast, and so with an older revision. */
+function isRenewal(answer: Uint8Array): boolean {
+  return !isAuthCommand(answer) && decodeAnswer(answer).type === 'leaseKeepAlive';
 }
 
 function describe(answer: Uint8Array): string {
