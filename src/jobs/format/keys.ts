@@ -29,8 +29,8 @@ export type Section = keyof typeof SECTIONS;
 export const GUARDS = '.guards/';
 
 /**
- * The end of a `Promise.race`, the start of a step after a failure, or an operator's leave to go on
- * without one check.
+ * The end of a `Promise.race`, the win of a timer before any step, the start of a step after a
+ * failure, or an operator's leave to go on without one check.
  */
 export type GuardKind = 'decision' | 'timer' | 'start' | 'waiver';
 

@@ -10,7 +10,7 @@ import { decode, type JobAddress } from './values.ts';
  *   .retries/NAME   StoredAttempts
  *   .waits/NAME     StoredWait of a `waitFor`
  *   .events/NAME    StoredEvent
- *   .guards/NAME    StoredDecision, StoredTimerWin, StoredValue, or StoredAttempts for a start
+ *   .guards/NAME    StoredDecision, StoredTimerWin, StoredAttempts for a start, or a StoredValue
  *                   without value for a waiver
  *   .data           StoredValue
  *
