@@ -2,21 +2,13 @@
  * The keys and values of recipes, without I/O. No other folder parses them.
  * docs/internals/RECIPE-FORMAT.md describes the format, and ../golden has samples.
  *
- *   keys.ts      builds the keys of a queue
+ *   keys.ts      builds the ordinary keys of a queue
  *   values.ts    encodes and checks their values
+ *   job.ts       does the same for a job that the state machine keeps
  *   rows.ts      has the rows of a job's steps, waits and events
  *   fan-out.ts   builds the keys of a call of `fanOut`
  *   schedule.ts  builds the keys of the recipe `schedule`
  *   kinds.ts     parses any key, and has the table of their properties
- *
- * A job is always under exactly one of these keys:
- *
- *   add ──▶ line/GROUP/ORDER ──▶ ready/ORDER ──▶ taken/WORKER/ORDER ──▶ done (only id/ID stays)
- *                                  ▲    ▲              │       │
- *                                  │    later/DUE/ORDER ◀┘       ▼
- *                                  └──────── retry ─────── failed/ID
- *
- * `busy/GROUP` exists while a job of that group is ready, taken or waits for its next attempt.
  */
 export {
   callOf,
@@ -32,19 +24,15 @@ export {
   GUARDS,
   type GuardKind,
   guardName,
+  idBytes,
   Keys,
+  workerNameOf,
   NEVER_MS,
-  orderOf,
-  placeFor,
-  placeOf,
-  priorityOf,
   QUEUES,
-  rankOf,
   SECTIONS,
   type Section,
   unescaped,
   unreadable,
-  WORKER_NAME_ENDS,
 } from './keys.ts';
 export {
   isDone,
@@ -78,24 +66,16 @@ export {
   cancelledFromOf,
   countsOf,
   encode,
-  failedStatus,
-  failureOf,
   fanOutOf,
-  type GroupLimit,
   historyOf,
   idleMarkOf,
   ifReadable,
   type JobAddress,
+  type JobBody,
   type JobStatus,
-  jobOf,
-  type Located,
   longRunsOf,
-  offsetOf,
-  pendingStatus,
-  pointedIdOf,
   processOf,
   type QueueSettings,
-  rateOf,
   runsOf,
   STORED_NAMES_MAX,
   type StoredEnd,
@@ -105,17 +85,11 @@ export {
   type StoredHistory,
   type StoredIdleMark,
   type StoredJob,
-  type StoredRate,
   type StoredRun,
   type StoredSchedule,
   scheduleOf,
   settingsOf,
-  statusFor,
-  statusOf,
-  stoppingOf,
-  storedStatusOf,
   storedWorkerOf,
-  type Take,
-  type Whereabouts,
   withField,
 } from './values.ts';
+export * from './job.ts';

@@ -1,15 +1,12 @@
 import { KvError } from '../../api/index.ts';
+import { utf8Bytes } from '../../lib/index.ts';
 import { segment } from '../../work/index.ts';
 
 const DUE_DIGITS = 15;
-const PRIORITY_DIGITS = 7;
 export const FOREIGN = 'holds other data; delete it';
 
 /** All queues are below this prefix. */
 export const QUEUES = 'queue/';
-
-/** The end of a worker's name shows these options to others, without a read. */
-export const WORKER_NAME_ENDS = { prefetch: 'ffff', globalConcurrency: 'fffe' };
 
 /** The due time of a job that waits for an event without a timeout: the year 9999. */
 export const NEVER_MS = Date.UTC(9999, 0);
@@ -38,38 +35,27 @@ export function guardName(kind: GuardKind, name: string): string {
   return `${kind}/${name}`;
 }
 
-/** The keys of one queue. Fields are prefixes, except `paused`, `rate`, `settings` and `offset`. */
+/** The ordinary keys of one queue. Fields are prefixes, except `journal` and `settings`. */
 export class Keys {
   readonly name: string;
   /** Names the queue in errors. */
   readonly what: string;
   readonly root: string;
-  readonly ready: string;
-  /** It sorts directly before `later`, so that one watch covers both. */
-  readonly notices: string;
-  readonly later: string;
-  readonly lines: string;
-  readonly taken: string;
+  /** The same, for moves. */
+  readonly rootBytes: Uint8Array;
+  /** See `api/queues/journal.ts`. */
+  readonly journal: string;
   readonly workers: string;
-  readonly failed: string;
   readonly cancelled: string;
   readonly checkpoints: string;
-  readonly paused: string;
-  readonly rate: string;
   /** See `../records/settings.ts`. */
   readonly settings: string;
-  /** See `../producer/order-offset.ts`. */
-  readonly offset: string;
   /** See `../worker/long-runs.ts`. */
   readonly longRuns: string;
   /** See `../steps/idle-mark.ts`. */
   readonly idle: string;
-  /** See `../worker/stopping-runs.ts`. */
-  readonly stopping: string;
   /** See `../worker/recent-suspensions.ts`. */
   readonly suspended: string;
-  /** See `../producer/deduplication.ts`. */
-  readonly unique: string;
   /** See `../producer/schedules.ts`. */
   readonly schedules: string;
   readonly dueSchedules: string;
@@ -80,24 +66,15 @@ export class Keys {
     this.name = name;
     this.what = `queue ${JSON.stringify(name)}`;
     this.root = `${namespace}${QUEUES}${segment(name)}/`;
-    this.ready = `${this.root}ready/`;
-    this.notices = `${this.root}later-notice/`;
-    this.later = `${this.root}later/`;
-    this.lines = `${this.root}line/`;
-    this.taken = `${this.root}taken/`;
-    this.workers = `${this.root}worker/`;
-    this.failed = `${this.root}failed/`;
+    this.rootBytes = utf8Bytes(this.root);
+    this.journal = `${this.root}id/%journal`;
+    this.workers = `${this.root}control/worker/`;
     this.cancelled = `${this.root}cancelled/`;
     this.checkpoints = `${this.root}checkpoint/`;
-    this.paused = `${this.root}control/paused`;
-    this.rate = `${this.root}control/rate`;
     this.settings = `${this.root}control/settings`;
-    this.offset = `${this.root}control/offset`;
     this.longRuns = `${this.root}control/running/`;
     this.idle = `${this.root}control/idle/`;
-    this.stopping = `${this.root}control/stopping/`;
     this.suspended = `${this.root}control/suspended/`;
-    this.unique = `${this.root}control/unique/`;
     this.schedules = `${this.root}control/schedule/`;
     this.dueSchedules = `${this.root}control/due/`;
     this.#namespace = namespace;
@@ -114,8 +91,14 @@ export class Keys {
   }
 
   /** The mark for one take of a job. */
-  idleMarkOf({ key, modRevision }: { readonly key: string; readonly modRevision: number }): string {
-    return `${this.idle}${key.slice(this.taken.length)}/${modRevision}`;
+  idleMarkOf(id: string, revision: number): string {
+    return `${this.idle}${segment(id)}/${revision}`;
+  }
+
+  /** The take that has this mark. */
+  takeOfIdleMark(key: string): { id: string; revision: number } {
+    const [id = '', revision] = key.slice(this.idle.length).split('/');
+    return { id: unescaped(id), revision: Number(revision) };
   }
 
   /** The keys of another queue in the same namespace. */
@@ -128,86 +111,27 @@ export class Keys {
     return `${this.checkpoints}${segment(id)}/${order === null ? '' : order + SECTIONS[section]}`;
   }
 
-  /** The row with a job's separate data. It sorts before all sections. */
-  dataOf(id: string, order: string): string {
-    return `${this.checkpointsOf(id, null)}${order}.data`;
-  }
-
-  /** The prefix of the notices that events have arrived for a job. */
-  noticesOf(id: string): string {
-    return `${this.notices}${segment(id)}/`;
-  }
-
-  /** The id of the job that has this checkpoint or notice. */
-  ownerOf(key: string): string {
-    return unescaped(key.slice(this.root.length).split('/')[1] ?? '');
-  }
-
-  id(id: string): string {
-    return `${this.root}id/${id}`;
-  }
-
-  busy(group: string): string {
-    return `${this.root}busy/${segment(group)}`;
-  }
-
-  /** The mark of the group in whose line this key is. */
-  busyOfLine(key: string): string {
-    return this.busy('') + key.slice(this.lines.length).split('/')[0];
-  }
-
-  line(group: string): string {
-    return `${this.lines}${segment(group)}/`;
-  }
-
-  takenBy(worker: string): string {
-    return `${this.taken}${worker}/`;
-  }
-
-  /** The prefix of the jobs that are due at this wall time. */
-  dueAt(wallMs: number, folder: string = this.later): string {
-    return `${folder}${String(wallMs).padStart(DUE_DIGITS, '0')}/`;
+  /** The prefix of the schedules that are due at this wall time. */
+  dueAt(wallMs: number): string {
+    return `${this.dueSchedules}${String(wallMs).padStart(DUE_DIGITS, '0')}/`;
   }
 
   /** @throws KvError INVALID_ARGUMENT for a key that names no time. */
-  dueMsOf(key: string, folder: string = this.later): number {
-    const dueMs = Number.parseInt(key.slice(folder.length), 10);
-    if (key.startsWith(this.dueAt(dueMs, folder)) && dueMs >= 0) return dueMs;
+  dueMsOf(key: string): number {
+    const dueMs = Number.parseInt(key.slice(this.dueSchedules.length), 10);
+    if (key.startsWith(this.dueAt(dueMs)) && dueMs >= 0) return dueMs;
     throw unreadable(this, key, FOREIGN);
   }
 }
 
-/** The last part of a job's key. */
-export function orderOf(key: string): string {
-  return key.slice(key.lastIndexOf('/') + 1);
+/** A lease stands for a worker, so it gives the name in that worker's keys. */
+export function workerNameOf(lease: bigint): string {
+  return lease.toString(16).padStart(16, '0');
 }
 
-/**
- * The end of a job's key below `ready`, `line` or `taken`, by which it sorts. That is its order,
- * unless its priority was changed. The order names the job's steps and its `key`, so it stays, and
- * a part with the new priority precedes it. No group ends with `%`, because `segment` escapes that.
- */
-export function placeFor(
-  order: string,
-  { priority }: { readonly priority?: number | null | undefined },
-): string {
-  if (priority === undefined) return order;
-  return `${rankOf(priority ?? undefined)}${order.replace(/^\+\d+-/, '')}%/${order}`;
-}
-
-/** The part of a key that `placeFor` has made. */
-export function placeOf(key: string): string {
-  const last = key.lastIndexOf('/');
-  return key.slice((key[last - 1] === '%' ? key.lastIndexOf('/', last - 1) : last) + 1);
-}
-
-/** The start of the orders with this priority. It sorts before all orders without one. */
-export function rankOf(priority: number | undefined): string {
-  return priority === undefined ? '' : `+${String(priority).padStart(PRIORITY_DIGITS, '0')}-`;
-}
-
-export function priorityOf(order: string): number | null {
-  return order.startsWith('+') ? Number.parseInt(order, 10) : null;
+/** A job's id as moves name it. */
+export function idBytes(id: string): Uint8Array {
+  return utf8Bytes(segment(id));
 }
 
 /** The first key after all keys of a prefix that ends with a slash. */

@@ -12,7 +12,6 @@ import { decode, type JobAddress } from './values.ts';
  *   .events/NAME    StoredEvent
  *   .guards/NAME    StoredDecision, StoredTimerWin, StoredAttempts for a start, or a StoredValue
  *                   without value for a waiver
- *   .data           StoredValue
  *
  * A `fanOut` also has a StoredChild for each pending child, and a StoredValue for each page.
  */
@@ -157,7 +156,7 @@ export interface StoredChild {
   readonly child: JobAddress;
 }
 
-/** The separate data of a job, or a page of a `fanOut`. */
+/** A page of a `fanOut`. */
 export interface StoredValue {
   readonly atMs: number;
   readonly value?: unknown;
@@ -188,7 +187,7 @@ export interface RowIn {
   readonly events: StoredEvent;
 }
 
-/** Decodes a row whose key has told its kind. @throws KvError as `jobOf`. */
+/** Decodes a row whose key has told its kind. @throws KvError as `decode`. */
 export function rowOf<Row extends StoredRow>(keys: Keys, entry: Pick<Entry, 'key' | 'value'>): Row {
   return decode<Row>(keys, entry, ({ atMs }) => Number.isFinite(atMs));
 }

@@ -1,40 +1,23 @@
 import { KvError } from '../../api/index.ts';
 import type { Entry } from '../../client/index.ts';
-import { FOREIGN, type Keys, orderOf, unreadable } from './keys.ts';
+import { FOREIGN, type Keys, unreadable } from './keys.ts';
 import type { StoredError, StoredEvent, StoredRow } from './rows.ts';
 
 /** Names of events or steps in a job's own value or in an error. Each move copies them. */
 export const STORED_NAMES_MAX = 20;
 const VERSION = 1;
-/** Only a job with `hasSeparateData` has it. A reader of version 1 would run it without data. */
-const SEPARATE_VERSION = 2;
 
-export interface StoredJob {
-  readonly id: string;
-  readonly group: string | null;
+/** The worker's record of a job. The state machine stores it, and never looks into it. */
+export interface JobBody {
   /** Failed attempts so far. */
   readonly attempts: number;
-  /** Wall time of the producer. */
-  readonly addedMs: number;
-  readonly keepMs: number;
-  readonly data: unknown;
-  /** The data have a row of their own. See `records/separate-data.ts`. */
-  readonly hasSeparateData?: true | undefined;
   readonly name?: string | undefined;
-  /** It replaces the priority in the job's order. Null stands for none. See `placeFor`. */
-  readonly priority?: number | null | undefined;
   /** These replace the worker's options. */
   readonly policy?: JobPolicy | undefined;
-  /** With this, `group` is one of the group's lanes, or null. See `records/lanes.ts`. */
-  readonly limit?: GroupLimit | undefined;
-  /** The key that names this job while it is pending. */
-  readonly deduplication?: string | undefined;
-  /** The id of a job with the same key, which must end first. */
-  readonly after?: string | undefined;
-  /** The job has got a new delay, and is still in its lane. */
-  readonly isReplaced?: true | undefined;
-  /** Workers have put it back so often in a row, without a run. */
-  readonly deferrals?: number | undefined;
+  /** A worker has put it back, because it lacks the job's name. */
+  readonly isDeferred?: true | undefined;
+  /** The job's takes when this was stored. Any further one before the present has left no word. */
+  readonly takes?: number | undefined;
   /** Ended calls of the handler. Read it with `runsOf`. */
   readonly runs?: number | undefined;
   /** The job could not run before this wall time. */
@@ -50,8 +33,8 @@ export interface StoredJob {
   readonly deaths?: number | undefined;
   /** Runs in a row that an error of the store ended. */
   readonly excuses?: number | undefined;
-  /** This worker runs no other job meanwhile. */
-  readonly aloneIn?: string | undefined;
+  /** The worker of this take runs no other job meanwhile. */
+  readonly isAlone?: true | undefined;
   /** The name of the sleep that ends at `dueMs`. */
   readonly sleep?: string | undefined;
   /** The name of the step whose next attempt begins at `dueMs`. */
@@ -66,13 +49,30 @@ export interface StoredJob {
   readonly rechecks?: number | undefined;
   /** The last report of the runs that have ended. The status has that of the present run. */
   readonly progress?: unknown;
-  readonly keepHistory?: true | undefined;
-  /** The options of its producer that the other fields do not show. See `records/settings.ts`. */
-  readonly given?: readonly ('id' | 'keepMs' | 'keepHistory')[] | undefined;
   /** The span of the `add`, as `TRACE-SPAN-FLAGS`. */
   readonly trace?: string | undefined;
   /** The job that waits for this one, with the name of its call of `child`. */
   readonly parent?: Parent | undefined;
+  /** Only for a done job with `keepHistory`. */
+  readonly history?: Pick<StoredHistory, 'endedMs' | 'timeline'> | undefined;
+}
+
+/** A job's body, with the fields that the state machine knows. */
+export interface StoredJob extends JobBody {
+  readonly id: string;
+  readonly group: string | null;
+  /** Absent if the group runs its jobs in order. */
+  readonly groupConcurrency?: number | undefined;
+  readonly priority: number | null;
+  /** The key that names this job while it is pending. */
+  readonly deduplication?: string | undefined;
+  /** Wall time of the producer. */
+  readonly addedMs: number;
+  /** The producer's choice, or `GIVEN_ID_KEEP`. See `records/settings.ts`. */
+  readonly keepMs?: number | undefined;
+  readonly keepHistory?: boolean | undefined;
+  /** Its data. */
+  readonly json: string | undefined;
 }
 
 interface Parent extends JobAddress {
@@ -87,11 +87,6 @@ interface Parent extends JobAddress {
 type JobPolicy = {
   readonly [Name in 'attempts' | 'backoffMs' | 'backoffMsMax' | 'timeoutMs']?: number | undefined;
 };
-
-export interface GroupLimit {
-  readonly group: string;
-  readonly concurrency: number;
-}
 
 /** The field `settings` of `control/settings`. */
 export interface QueueSettings {
@@ -121,12 +116,6 @@ export interface StoredSchedule {
 export interface JobAddress {
   readonly queue: string;
   readonly id: string;
-}
-
-/** A job under its present key. */
-export interface Located {
-  readonly entry: Pick<Entry, 'key' | 'modRevision'>;
-  readonly job: StoredJob;
 }
 
 /** The end of a child of `fanOut`: its result, or the `code` and `message` of its failure. */
@@ -174,10 +163,9 @@ export interface StoredEntry {
   readonly isValueOmitted?: true;
 }
 
-/** The field `history` of `id/ID` or `cancelled/ID`, for a job with `keepHistory`. */
+/** The field `history` of `cancelled/ID`, for a job with `keepHistory`. */
 export interface StoredHistory {
-  readonly job: StoredJob;
-  readonly order: string;
+  readonly job: Omit<StoredJob, 'json'> & { readonly data?: unknown };
   readonly endedMs: number;
   readonly timeline: readonly StoredEntry[];
 }
@@ -186,17 +174,7 @@ interface Kept {
   readonly history?: StoredHistory | undefined;
 }
 
-/** The fields of a pending job's status that lead to its key. */
-export interface Whereabouts {
-  readonly order?: string;
-  readonly priority?: number | null | undefined;
-  readonly group?: string | undefined;
-  readonly dueMs?: number | undefined;
-}
-
 export interface StoredFailure extends StoredJob {
-  /** A retry gives the job its old place. */
-  readonly order: string;
   readonly failedMs: number;
   /** The job that this failure has added to a `failureQueue`, or null. Unknown up to 0.9.0. */
   readonly cleanUp?: JobAddress | null | undefined;
@@ -216,6 +194,8 @@ export type JobStatus<Result = unknown> = {
   | {
       /** The job waits or runs. */
       readonly state: 'pending';
+      /** A worker has the job now. Absent otherwise. */
+      readonly isRunning?: true;
       readonly attempts: number;
       readonly error?: string;
       /** The last report. It outlasts sleeps, waits and failed attempts. */
@@ -231,16 +211,6 @@ export type JobStatus<Result = unknown> = {
   | { readonly state: 'failed'; readonly attempts: number; readonly error: string }
 );
 
-/** The jobs that were taken up to a wall time. */
-export type Take = readonly [wallMs: number, jobs: number];
-
-/** See `../worker/rate.ts`. */
-export interface StoredRate {
-  readonly takes: readonly Take[];
-  /** The first two takes describe a block. */
-  readonly hasBlock?: true;
-}
-
 /** The fields that the job of an idle run would have after a suspension. */
 export interface StoredIdleMark extends Pick<StoredJob, 'sleep' | 'retryingStep' | 'waitsFor'> {
   readonly dueMs: number;
@@ -248,8 +218,8 @@ export interface StoredIdleMark extends Pick<StoredJob, 'sleep' | 'retryingStep'
 
 /** A run that has lasted for some seconds. Times are those of its worker's wall clock. */
 export interface StoredRun {
-  /** With `revision`, it names the job's key below `taken/`. An entry can outlast its run. */
-  readonly order: string;
+  /** With `revision`, it names a take. An entry can outlast its run. */
+  readonly id: string;
   readonly revision: number;
   readonly sinceMs: number;
   /** Set if one of its writes has waited for room for some seconds. */
@@ -262,7 +232,7 @@ export interface StoredRun {
   }[];
 }
 
-/** The value of `worker/WORKER`. */
+/** The value of `control/worker/WORKER`. */
 interface StoredWorker {
   readonly holder?: string;
   readonly graceMs?: number;
@@ -271,34 +241,17 @@ interface StoredWorker {
   readonly failureQueue?: string | undefined;
 }
 
-/** The value of a key below `control/stopping/`. */
-interface StoredStopping {
-  /** Empty for a job without one. */
-  readonly group: string;
-  readonly deduplication?: string | undefined;
-}
-
 type Mark =
-  | { readonly jobId: string }
-  | { readonly offset: number }
   | { readonly settings: QueueSettings }
   | Pick<StoredSchedule, 'nextMs'>
   | { readonly runs: readonly StoredRun[] }
-  | StoredStopping
   | StoredFanOut
   | { readonly suspendedMs: number }
   | StoredWorker
-  | { readonly pausedMs: number }
-  | { readonly sentMs: number }
-  | ({ readonly cancelledFrom: string | null } & Kept)
-  | StoredRate;
+  | ({ readonly cancelledFrom: string | null } & Kept);
 
-/** The value of any key of a queue. */
-export function encode(
-  fields: StoredJob | StoredFailure | StoredRow | (JobStatus & Whereabouts & Kept) | Mark,
-): string {
-  if ('hasSeparateData' in fields && fields.hasSeparateData)
-    return JSON.stringify({ v: SEPARATE_VERSION, ...fields, data: undefined });
+/** The value of any key of a queue, a job's body, or its status. */
+export function encode(fields: JobBody | StoredRow | JobStatus | Mark): string {
   return JSON.stringify({ v: VERSION, ...fields });
 }
 
@@ -318,67 +271,9 @@ export function countsOf({ attempts, runs = 0 }: Counted): Pick<JobStatus, 'atte
   return runs > attempts ? { attempts, runs } : { attempts };
 }
 
-/** The value of `id/ID` for a job that waits or runs. */
-export function pendingStatus(job: StoredJob, order: string): string {
-  const { group, priority, dueMs, error, progress } = job;
-  const last = error === undefined ? null : { error };
-  return encode({
-    state: 'pending',
-    ...countsOf(job),
-    ...last,
-    order,
-    priority,
-    group: group ?? undefined,
-    dueMs,
-    progress,
-  });
-}
-
-export function failedStatus(job: StoredFailure): string {
-  return encode({ state: 'failed', ...countsOf(job), error: job.error });
-}
-
-/** The value of `id/ID` that fits a job's key. @throws KvError as `jobOf`. */
-export function statusFor(keys: Keys, row: Row): string {
-  if (row.key.startsWith(keys.failed)) return failedStatus(failureOf(keys, row));
-  return pendingStatus(jobOf(keys, row), orderOf(row.key));
-}
-
 type Row = Pick<Entry, 'key' | 'value'>;
 
-/** @throws KvError INVALID_ARGUMENT for other data, or for a newer version. */
-export function jobOf(keys: Keys, row: Row): StoredJob {
-  return decode(keys, row, isJob);
-}
-
-/** @throws KvError as `jobOf`. */
-export function failureOf(keys: Keys, row: Row): StoredFailure {
-  return decode<StoredFailure>(
-    keys,
-    row,
-    (found) => isJob(found) && typeof found.order === 'string' && typeof found.error === 'string',
-  );
-}
-
-/** @throws KvError as `jobOf`. */
-export function storedStatusOf(keys: Keys, row: Row): JobStatus & Whereabouts & Kept {
-  return decode<JobStatus>(keys, row, ({ state }) => ['pending', 'done', 'failed'].includes(state));
-}
-
-/** The status as callers see it. @throws KvError as `jobOf`. */
-export function statusOf(keys: Keys, row: Row): JobStatus {
-  const {
-    order: _order,
-    priority: _priority,
-    group: _group,
-    dueMs: _dueMs,
-    history: _history,
-    ...status
-  } = storedStatusOf(keys, row);
-  return status;
-}
-
-/** @throws KvError as `jobOf`. */
+/** @throws KvError as `decode`. */
 export function fanOutOf(keys: Keys, row: Row): StoredFanOut {
   const isValid = ({ total, next, pending, ends }: StoredFanOut): boolean =>
     next <= total &&
@@ -387,27 +282,21 @@ export function fanOutOf(keys: Keys, row: Row): StoredFanOut {
   return decode(keys, row, isValid);
 }
 
-/** The last key of a cancelled job, if it had one. @throws KvError as `jobOf`. */
+/** `WORKER/ORDER` of a cancelled job. WORKER is empty unless it ran. @throws KvError as `decode`. */
 export function cancelledFromOf(keys: Keys, row: Row): string | null {
   const isValid = ({ cancelledFrom: key }: { cancelledFrom: string | null }): boolean =>
     key === null || typeof key === 'string';
   return decode(keys, row, isValid).cancelledFrom;
 }
 
-/** Null unless the job had `keepHistory`. @throws KvError as `jobOf`. */
+/** Null unless the job had `keepHistory`. @throws KvError as `decode`. */
 export function historyOf(keys: Keys, row: Row): StoredHistory | null {
   const isValid = ({ history }: Kept): boolean =>
-    history === undefined || (isJob(history.job) && Array.isArray(history.timeline));
+    history === undefined || (typeof history.job.id === 'string' && Array.isArray(history.timeline));
   return decode(keys, row, isValid).history ?? null;
 }
 
-/** @throws KvError as `jobOf`. */
-export function rateOf(keys: Keys, row: Row): StoredRate {
-  const isTake = ([wallMs, jobs]: Take): boolean => Number.isFinite(wallMs) && jobs > 0;
-  return decode<StoredRate>(keys, row, ({ takes }) => takes.every(isTake));
-}
-
-/** @throws KvError as `jobOf`. */
+/** @throws KvError as `decode`. */
 export function settingsOf(keys: Keys, row: Row): QueueSettings {
   const isValid = ({ settings }: { settings: QueueSettings }): boolean => {
     const { keepMs = 1, globalConcurrency = 1, rate = { jobs: 1, perMs: 1 } } = settings;
@@ -418,27 +307,16 @@ export function settingsOf(keys: Keys, row: Row): QueueSettings {
   return decode(keys, row, isValid).settings;
 }
 
-/** @throws KvError as `jobOf`. */
-export function offsetOf(keys: Keys, row: Row): number {
-  const isValid = ({ offset }: { offset: number }) => Number.isSafeInteger(offset) && offset >= 0;
-  return decode(keys, row, isValid).offset;
-}
-
-/** @throws KvError as `jobOf`. */
+/** @throws KvError as `decode`. */
 export function processOf(keys: Keys, row: Row): string {
   return decode<{ holder: string }>(keys, row, ({ holder }) => typeof holder === 'string').holder;
 }
 
-/** @throws KvError as `jobOf`. */
+/** @throws KvError as `decode`. */
 export function storedWorkerOf(keys: Keys, row: Row): StoredWorker {
   const isValid = ({ graceMs = 0, names = [] }: StoredWorker): boolean =>
     Number.isFinite(graceMs) && Array.isArray(names);
   return decode(keys, row, isValid);
-}
-
-/** @throws KvError as `jobOf`. */
-export function stoppingOf(keys: Keys, row: Row): StoredStopping {
-  return decode<StoredStopping>(keys, row, ({ group }) => typeof group === 'string');
 }
 
 /** Null for a value with other data. Use it where another reader reports that key. */
@@ -451,12 +329,7 @@ export function ifReadable<T>(read: () => T): T | null {
   }
 }
 
-/** The job that a deduplication key names. @throws KvError as `jobOf`. */
-export function pointedIdOf(keys: Keys, row: Row): string {
-  return decode<{ jobId: string }>(keys, row, ({ jobId }) => typeof jobId === 'string').jobId;
-}
-
-/** @throws KvError as `jobOf`. */
+/** @throws KvError as `decode`. */
 export function scheduleOf(keys: Keys, row: Row): StoredSchedule {
   const isValid = ({ nextMs, cron, everyMs, options }: StoredSchedule): boolean =>
     Number.isSafeInteger(nextMs) &&
@@ -465,32 +338,26 @@ export function scheduleOf(keys: Keys, row: Row): StoredSchedule {
   return decode(keys, row, isValid);
 }
 
-/** The oldest runs of one worker, the oldest first. @throws KvError as `jobOf`. */
+/** The oldest runs of one worker, the oldest first. @throws KvError as `decode`. */
 export function longRunsOf(keys: Keys, row: Row): readonly StoredRun[] {
   const isRun = ({ sinceMs, steps }: StoredRun): boolean =>
     Number.isFinite(sinceMs) && steps.every((step) => Number.isFinite(step.sinceMs));
   return decode<{ runs: StoredRun[] }>(keys, row, ({ runs }) => runs.every(isRun)).runs;
 }
 
-/** @throws KvError as `jobOf`. */
+/** @throws KvError as `decode`. */
 export function idleMarkOf(keys: Keys, row: Row): StoredIdleMark {
   return decode<StoredIdleMark>(keys, row, ({ dueMs }) => Number.isFinite(dueMs));
 }
 
-function isJob({ id, group, attempts, keepMs }: StoredJob): boolean {
-  const hasNames = typeof id === 'string' && (group === null || typeof group === 'string');
-  return hasNames && Number.isSafeInteger(attempts) && Number.isSafeInteger(keepMs);
-}
-
-/** @throws KvError as `jobOf`. */
+/** @throws KvError INVALID_ARGUMENT for other data, or for a newer version. */
 export function decode<T>(keys: Keys, { key, value }: Row, isValid: (found: T) => boolean): T {
   let said = FOREIGN;
   let cause: unknown;
   try {
     const { v, ...fields } = JSON.parse(value);
-    const version = fields.hasSeparateData === true ? SEPARATE_VERSION : VERSION;
-    if (v === version && isValid(fields)) return fields;
-    if (v > version) said = `has format ${v}, and this build reads ${version}; upgrade quorate`;
+    if (v === VERSION && isValid(fields)) return fields;
+    if (v > VERSION) said = `has format ${v}, and this build reads ${VERSION}; upgrade quorate`;
   } catch (error) {
     cause = error;
   }

@@ -8,12 +8,8 @@ export const QUEUE_LIMITS = {
   givenIdKeepMs: 24 * 60 * 60_000,
   /** Above this share of a quota, such an id gets `keepMs` too. `doctor` has the same bound. */
   givenIdQuotaShareMax: 0.5,
-  /** etcd tells no usage, so there the bound is this size of one queue's ids and results. */
-  givenIdEtcdBytesMax: 128 * 1024 * 1024,
-  /** Bytes of a job's data or result as JSON. On etcd, a job and a full `move` share 1.5 MiB. */
+  /** Bytes of a job's data or result as JSON. */
   valueBytesMax: 256 * 1024,
-  /** Data of this size get a row of their own when their job is delayed. */
-  separateBytesMin: 4 * 1024,
   /** A report of progress is part of the job's status, which each move writes. */
   progressBytesMax: 4 * 1024,
   /** A parent reads its child's status with this pause, which grows with the parent's age. */
@@ -30,8 +26,6 @@ export const QUEUE_LIMITS = {
   /** Default and largest `pendingMax`. */
   fanOutPending: 1_000,
   fanOutPendingMax: 10_000,
-  /** A successor looks again after this time, even if its predecessor is delayed for longer. */
-  successorPauseMsMax: 5 * 60_000,
   groupConcurrencyMax: 1_000,
   everyMsMin: 1_000,
   /** The id of a schedule's job ends with its due time. */

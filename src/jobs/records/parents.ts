@@ -1,6 +1,14 @@
+import { MOVES } from '../../api/index.ts';
 import type { Step } from '../../client/index.ts';
-import { encode, type Keys, type StoredJob, withField } from '../format/index.ts';
-import { noticeOf } from './writes.ts';
+import {
+  childSignal,
+  encode,
+  idBytes,
+  type Keys,
+  type StoredJob,
+  withField,
+} from '../format/index.ts';
+import { movesOn } from './writes.ts';
 
 /* A child job tells its parent of its end, in the transaction of that end. */
 
@@ -37,7 +45,7 @@ export function tellParent(keys: Keys, { parent }: StoredJob, end: ChildEnd): St
   const key = own.checkpointsOf(id, order, 'retries') + name;
   const success = [
     { put: own.checkpointsOf(id, order, 'events') + name, value: eventOf(end) },
-    noticeOf(own, parent),
+    movesOn(own, [{ ...MOVES.send, id: idBytes(id), name: childSignal(name) }]),
   ];
   return [{ txn: { compares: [{ key, is: 'greater', version: 0 }], success } }];
 }

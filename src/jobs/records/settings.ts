@@ -2,15 +2,15 @@ import { KvError } from '../../api/index.ts';
 import type { Condition, Entry, Step } from '../../client/index.ts';
 import {
   encode,
+  GIVEN_ID_KEEP,
   ifReadable,
   type Keys,
   type QueueSettings,
   type StoredJob,
   settingsOf,
 } from '../format/index.ts';
-import { QUEUE_LIMITS } from './limits.ts';
-import type { Access } from './lookup.ts';
-import { RETRIES_MAX } from './writes.ts';
+import type { Access } from './access.ts';
+import { movesOn, RETRIES_MAX } from './writes.ts';
 
 /*
  * One key holds the options on which all processes of a queue must agree. `work` stores those that
@@ -68,43 +68,26 @@ export function settingsWrite(
     else if (changes[name] !== undefined) settings[name] = changes[name];
   }
   if (JSON.stringify(settings) === JSON.stringify(old)) return null;
+  const { globalConcurrency = 0, rate }: QueueSettings = settings;
   return {
     compares: [{ key: keys.settings, modRevision: entry?.modRevision ?? 0 }],
     success: [
       { put: keys.settings, value: encode({ settings }) },
-      // No worker has this name. The step lets a full store recognise a worker's write.
-      { delete: `${keys.workers}${'0'.repeat(15)}/` },
+      movesOn(keys, [
+        {
+          type: 'limit',
+          concurrency: globalConcurrency,
+          rateJobs: rate?.jobs ?? 0,
+          ratePerMs: rate?.perMs ?? 0,
+        },
+      ]),
     ],
   };
 }
 
-/** A job's fields for a producer's choice. `given` names only what the others do not show. */
-export function keptFields(
-  { keepMs, keepHistory }: Kept,
-  hasGivenId: boolean,
-): Pick<StoredJob, 'keepMs' | 'keepHistory' | 'given'> {
-  const given: ('id' | keyof Kept)[] = [];
-  if (hasGivenId && keepMs === undefined) given.push('id');
-  if (keepMs === QUEUE_LIMITS.keepMs) given.push('keepMs');
-  if (keepHistory === false) given.push('keepHistory');
-  return {
-    keepMs: keepMs ?? QUEUE_LIMITS.keepMs,
-    keepHistory: keepHistory || undefined,
-    given: given.length > 0 ? given : undefined,
-  };
-}
-
-/** The inverse of `keptFields`. */
-export function keptOf(job: StoredJob): Kept {
-  const { keepMs, keepHistory } = job;
-  return {
-    keepMs: keepMs !== QUEUE_LIMITS.keepMs || wasGiven(job, 'keepMs') ? keepMs : undefined,
-    keepHistory: keepHistory ?? (wasGiven(job, 'keepHistory') ? false : undefined),
-  };
-}
-
-export function wasGiven({ given }: StoredJob, option: 'id' | keyof Kept): boolean {
-  return Array.isArray(given) && given.includes(option);
+/** The choice of a job's producer. */
+export function keptOf({ keepMs, keepHistory }: StoredJob): Kept {
+  return { keepMs: keepMs === GIVEN_ID_KEEP ? undefined : keepMs, keepHistory };
 }
 
 /** The producer's choice wins, so that one `add` can keep its data out of the history. */

@@ -3,24 +3,22 @@ import {
   fanOutOf,
   fanOutStates,
   type JobAddress,
+  type JobBody,
   type Located,
   NEVER_MS,
-  orderOf,
   type RowIn,
   rowOf,
   SECTIONS,
   type Section,
   type StoredAttempts,
   type StoredEntry,
-  type StoredHistory,
   type StoredOutcome,
   type StoredRace,
   type StoredWait,
   startOf,
 } from '../format/index.ts';
+import type { Access } from './access.ts';
 import { QUEUE_LIMITS } from './limits.ts';
-import type { Access } from './lookup.ts';
-import { withData } from './separate-data.ts';
 
 /** Steps that began within this time were called together. */
 export const TOGETHER_MS = 5;
@@ -242,16 +240,13 @@ export function shownEntry(entry: Line, isPending: boolean): TimelineEntry {
   };
 }
 
-/** The record that `keepHistory` keeps. `queue` is null for a job that has no rows. */
+/** The part of a job that `keepHistory` adds. `queue` is null for a job that has no rows. */
 export async function readHistory(
   queue: Access | null,
-  { entry, job }: Located,
-): Promise<StoredHistory> {
-  const order = orderOf(entry.key);
+  { job, order }: Located,
+): Promise<NonNullable<JobBody['history']>> {
   const timeline = queue === null ? [] : timelineOf(await readRows(queue, { id: job.id, order }));
-  const found = queue === null ? job : await withData(queue, job, order);
-  const whole = { ...found, hasSeparateData: undefined };
-  return { job: whole, order, endedMs: Date.now(), timeline: fitted(timeline) };
+  return { endedMs: Date.now(), timeline: fitted(timeline) };
 }
 
 /** The history is part of one value. The largest entries lose their details, then the oldest go. */

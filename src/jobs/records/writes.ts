@@ -1,44 +1,127 @@
-import type { Condition, Step } from '../../client/index.ts';
-import { RECIPE_LIMITS } from '../../work/index.ts';
 import {
+  type EndJob,
+  type JobMove,
+  type JobMoveResult,
+  MOVES,
+  type RequeueJob,
+} from '../../api/index.ts';
+import type { Condition, Step, TxnOutcome } from '../../client/index.ts';
+import { jobCondition, queueResultOf, queueStep } from '../../client/internal.ts';
+import { utf8Bytes } from '../../lib/index.ts';
+import {
+  bodyOf,
   encode,
-  type JobStatus,
+  type JobBody,
   type Keys,
   type Located,
+  pendingStatus,
   type StoredJob,
-  withField,
 } from '../format/index.ts';
+import { lastFailureOf } from './wait-reason.ts';
 
-/* Conditions and steps that accompany the moves of transitions/. None of them moves a job. */
+/* Builds the moves of jobs, and the conditions and steps that accompany them. It has no I/O. */
 
 /** Tries to change a job that workers keep moving. */
 export const RETRIES_MAX = 100;
-/** Tries of a write that only saves time. If others keep winning, the queue gets on anyway. */
-export const RACE_TRIES_MAX = 4;
+/** Value characters of a command that several jobs share, so that it delays no other. */
+export const SHARED_CHARACTERS_MAX = 128 * 1024;
+/** The jobs that share a command. A listener must be able to store all their changes at once. */
+export const SHARED_JOBS_MAX = 120;
+
+const NO_JOB = utf8Bytes('%none');
+
+/** A transaction that changes one job, if its conditions hold. */
+export interface Move {
+  readonly compares: readonly Condition[];
+  readonly success: readonly Step[];
+}
+
+export function movesOn({ rootBytes: root }: Keys, moves: readonly JobMove[]): Step {
+  return queueStep({ type: 'jobs', root, moves });
+}
+
+/** The results of the moves in one step of a transaction. */
+export function resultsOf({ results }: TxnOutcome, at = 0): readonly JobMoveResult[] {
+  return queueResultOf('jobs', results[at]).results;
+}
 
 /** True while the job has not moved. Each write for a job has this condition. */
-export function fenceOf({ entry }: Pick<Located, 'entry'>): Condition {
-  return { key: entry.key, modRevision: entry.modRevision };
+export function fenceOf({ keys, record, revision }: Located): Condition {
+  return jobCondition(keys.rootBytes, record.id, revision);
 }
 
-/** Deletes a job's id and its rows. */
-export function forget(keys: Keys, id: string): Step[] {
-  return [{ delete: keys.id(id) }, tidy(keys.checkpointsOf(id, null))];
+/** True while an id or a `jobReference` has a job, in any state. */
+export function exists({ rootBytes }: Keys, id: Uint8Array): Condition {
+  return jobCondition(rootBytes, id, 0, 'greater');
 }
 
-/**
- * Deletes the deduplication key of a job, unless a newer job has it. A successor gives it back to
- * the job that it waits for. Null if the job has no key.
- */
-export function freeKey(
-  keys: Keys,
-  { id, deduplication, after }: StoredJob,
-): { compares: Condition[]; success: Step[] } | null {
-  if (deduplication === undefined) return null;
-  const key = keys.unique + deduplication;
-  const step =
-    after === undefined ? { delete: key } : { put: key, value: encode({ jobId: after }) };
-  return { compares: [{ key, value: encode({ jobId: id }) }], success: [step] };
+/** The move with further steps and conditions, which all share the job's fence. */
+export function fenced(
+  place: Located,
+  move: JobMove,
+  steps: readonly Step[] = [],
+  conditions: readonly Condition[] = [],
+): Move {
+  return {
+    compares: [fenceOf(place), ...conditions],
+    success: [movesOn(place.keys, [move]), ...steps],
+  };
+}
+
+/** The transaction with further steps and conditions. */
+export function along(
+  move: Move,
+  steps: readonly Step[],
+  conditions: readonly Condition[] = [],
+): Move {
+  return { compares: [...move.compares, ...conditions], success: [...move.success, ...steps] };
+}
+
+/** Stores `place.job`, and puts it into the queue. Without `dueMs`, it is due now. */
+export function requeue(
+  { job, record, revision }: Located,
+  how: Partial<RequeueJob> = {},
+): RequeueJob {
+  return {
+    ...MOVES.requeue,
+    id: record.id,
+    revision,
+    priority: job.priority ?? 0,
+    status: pendingStatus(job),
+    body: bodyOf({ ...job, takes: record.takes }),
+    ...how,
+    dueMs: Number(how.dueMs) > Date.now() ? Math.ceil(Number(how.dueMs)) : 0,
+  };
+}
+
+/** Returns a taken job whose handler was not called. It stays as it is. */
+export function giveBack({ record, revision }: Located): RequeueJob {
+  const { id, priority } = record;
+  return { ...MOVES.requeue, id, revision, priority, isUnused: true };
+}
+
+export function ending({ record, revision }: Located, how: Partial<EndJob>): EndJob {
+  return { ...MOVES.end, id: record.id, revision, ...how };
+}
+
+/** The job after calls of its handler. Its next move stores that. */
+export function afterRun(job: StoredJob, changes: Partial<JobBody>): StoredJob {
+  const dueMs = job.dueMs === undefined ? undefined : Math.min(job.dueMs, Date.now());
+  return { ...withoutWaits(job), dueMs, ...changes };
+}
+
+/** The job without the causes of its last delay. */
+export function withoutWaits<Job extends StoredJob>(job: Job): Job {
+  return {
+    ...job,
+    sleep: undefined,
+    retryingStep: undefined,
+    waitsFor: undefined,
+    suspendedBy: undefined,
+    isAlone: undefined,
+    isDeferred: undefined,
+    error: lastFailureOf(job),
+  };
 }
 
 /** The key of the mark that a job's suspension has left. See worker/recent-suspensions.ts. */
@@ -63,23 +146,9 @@ export function excludesOthers(job: StoredJob, hasGlobalLimit: boolean): boolean
   return hasGlobalLimit || job.group !== null || job.deduplication !== undefined;
 }
 
-/** Lets those jobs wait for the functions of a running job. See worker/stopping-runs.ts. */
-export function markStopping(keys: Keys, { entry, job }: Located, graceMs: number): Step[] {
-  if (graceMs === 0) return [];
-  const put = keys.stopping + entry.key.slice(keys.taken.length);
-  const ttlMs = Math.max(Math.ceil(graceMs), RECIPE_LIMITS.ttlMsMin);
-  const value = encode({ group: job.group ?? '', deduplication: job.deduplication });
-  return [{ put, value, ttlMs }, useReserve(keys, job.id)];
-}
-
-/** Deletes a key that never exists. A full store then accepts the command, as a worker's. */
-export function useReserve(keys: Keys, id: string): Step {
-  return { delete: keys.noticesOf(id) };
-}
-
-/** The step that tells workers of an event for a job. See run/wake-jobs.ts. */
-export function noticeOf(keys: Keys, { id, name }: { id: string; name: string }): Step {
-  return { put: keys.noticesOf(id) + name, value: encode({ sentMs: Date.now() }) };
+/** A move that never applies. A full store then accepts the command, as a worker's. */
+export function useReserve(keys: Keys): Step {
+  return movesOn(keys, [{ ...MOVES.release, id: NO_JOB }]);
 }
 
 /** Deletes a prefix. A plain deletion would hold the history for an hour (decision 0024). */
@@ -94,16 +163,18 @@ export function dueAfter(delayMs: number): number {
   return Date.now() + Math.max(0, Math.ceil(delayMs));
 }
 
-/** The step that marks a group as busy. */
-export function markOf(busy: string): Step {
-  return { put: busy, value: encode({}) };
-}
-
-/** True while the key `id/ID` has this state. */
-export function hasState(key: string, state: JobStatus['state']): Condition[] {
-  const start = withField(encode({}), 'state', JSON.stringify(state)).slice(0, -1);
-  return [
-    { key, is: 'greater', value: start },
-    { key, is: 'less', value: `${start}~` },
-  ];
+/** Splits the shares of several jobs into commands, and keeps their order. */
+export function packed<T extends { readonly characters: number }>(shares: readonly T[]): T[][] {
+  const commands: T[][] = [];
+  let open: T[] = [];
+  let characters = Number.POSITIVE_INFINITY;
+  for (const share of shares) {
+    characters += share.characters;
+    if (open.length === SHARED_JOBS_MAX || characters > SHARED_CHARACTERS_MAX) {
+      [open, characters] = [[], share.characters];
+      commands.push(open);
+    }
+    open.push(share);
+  }
+  return commands;
 }

@@ -1,27 +1,34 @@
-import type { CallOptions, Entry, RangeOptions, Span, TxnRequest } from '../../client/index.ts';
-import { failCommit } from '../../client/internal.ts';
-import { systemClock } from '../../io/index.ts';
-import { sharedTimeLimit } from '../../lib/index.ts';
 import {
-  failureOf,
-  ifReadable,
+  JOB_LIMITS,
+  JOB_LISTS,
+  type JobList,
+  READ_JOBS,
+  type ReadJobs,
+  type ReadJobsResult,
+} from '../../api/index.ts';
+import type {
+  CallOptions,
+  Entry,
+  RangeOptions,
+  Span,
+  Step,
+  TxnOutcome,
+  TxnRequest,
+} from '../../client/index.ts';
+import { failCommit, queueResultOf, queueStep } from '../../client/internal.ts';
+import { systemClock } from '../../io/index.ts';
+import { EMPTY_BYTES, sharedTimeLimit } from '../../lib/index.ts';
+import {
+  idBytes,
   type JobStatus,
-  jobOf,
-  KEY_KINDS,
   type Keys,
-  kindOf,
   type Located,
-  orderOf,
-  placeFor,
-  type StoredJob,
-  storedStatusOf,
-  type Whereabouts,
+  locate,
+  statusOf,
 } from '../format/index.ts';
 
-/* Reads a queue's keys, and finds a job by its id. */
+/* Reads a queue's jobs and keys. */
 
-/** With more running jobs for each worker, one read for each worker finds a job faster. */
-const SEARCHED_KEYS_PER_WORKER = 20;
 /** One answer or search holds so many characters of values, to bound its memory. */
 export const LISTED_CHARACTERS_MAX = 8 * 1024 * 1024;
 /** One read of a search asks for so many keys, so that it holds up no member. */
@@ -56,7 +63,23 @@ export interface QueueStore {
     span: { readonly prefix: string; readonly from: string },
     options: ReadOptions & { readonly limit: number },
   ): AsyncIterable<Entry>;
-  txn(request: TxnRequest, options: CallOptions): Promise<{ readonly succeeded: boolean }>;
+  txn(request: TxnRequest, options: CallOptions): Promise<TxnOutcome>;
+  /** `Access.jobs` leaves out the jobs for which this says no. */
+  accepts?(place: Located): boolean | Promise<boolean>;
+}
+
+/** A page of a list, or some jobs. See `ReadJobs`. */
+export type JobQuery = Partial<Omit<ReadJobs, 'type' | 'root'>>;
+
+/** The length of each list. `ready` lacks the jobs of `ahead`. */
+export function lengthsOf({ counts }: ReadJobsResult): Record<JobList, number> {
+  const pairs = JOB_LISTS.map((list, at) => [list, counts[at] ?? 0]);
+  return Object.fromEntries(pairs);
+}
+
+/** The step of a transaction that reads jobs. */
+export function readStep({ rootBytes: root }: Keys, query: JobQuery): Step {
+  return queueStep({ ...READ_JOBS, ...query, root });
 }
 
 /** See `sharedTimeLimit`. */
@@ -72,6 +95,7 @@ export function limited(store: QueueStore, { timeoutMs }: CallOptions): QueueSto
     range: (span, options) => store.range(span, { ...options, ...rest() }),
     scan: (span, options) => store.scan(span, { ...options, ...rest() }),
     txn: (request, options) => store.txn(request, { ...options, ...rest() }),
+    ...(store.accepts && { accepts: store.accepts }),
   };
 }
 
@@ -82,7 +106,7 @@ export class Access {
   readonly calls: CallOptions;
   readonly #reads: ReadOptions;
 
-  /** It takes only `signal` and `timeoutMs` from the options. Reads see `revision`, if given. */
+  /** It takes only `signal` and `timeoutMs` from the options. Keys are read at `revision`. */
   constructor(store: QueueStore, keys: Keys, options: CallOptions, revision?: number) {
     this.store = store;
     this.keys = keys;
@@ -125,6 +149,46 @@ export class Access {
     return this.store.scan({ prefix, from }, { ...this.#reads, limit, keysOnly });
   }
 
+  /** Jobs have no history, so this always reads the present. Without a query it gives the counts. */
+  async look(query: JobQuery = {}): Promise<ReadJobsResult> {
+    const { results } = await this.store.txn({ success: [readStep(this.keys, query)] }, this.calls);
+    return queueResultOf('readJobs', results[0]);
+  }
+
+  /** Null if the id is free. `readAt` is the revision of this read. */
+  async find(id: string, query: JobQuery = {}): Promise<Found | null> {
+    const { jobs, revision } = await this.look({ ...query, ids: [idBytes(id)] });
+    return jobs[0] === undefined ? null : { ...locate(this.keys, jobs[0]), readAt: revision };
+  }
+
+  /** It needs only the rights of a listener. */
+  async status(id: string): Promise<JobStatus | null> {
+    const [record] = (await this.look({ ids: [idBytes(id)], statusOnly: true })).jobs;
+    return record === undefined ? null : statusOf(this.keys, record);
+  }
+
+  /** Reads a list in pages of up to `limit` jobs. A page can be empty, and the last has no `next`. */
+  async *pages(query: JobQuery): AsyncGenerator<{ places: Found[]; next: Uint8Array }> {
+    for (let { after = EMPTY_BYTES } = query; ;) {
+      const limit = Math.min(query.limit ?? KEYS_PER_READ, JOB_LIMITS.jobsMax);
+      const { jobs, next, revision } = await this.look({ ...query, limit, after });
+      const places: Found[] = [];
+      for (const record of jobs) {
+        const place = { ...locate(this.keys, record), readAt: revision };
+        if (this.store.accepts === undefined || (await this.store.accepts(place)))
+          places.push(place);
+      }
+      yield { places, next };
+      if (next.length === 0) return;
+      after = next;
+    }
+  }
+
+  /** All jobs of those pages. */
+  async *jobs(query: JobQuery): AsyncGenerator<Found> {
+    for await (const { places } of this.pages(query)) yield* places;
+  }
+
   /** Sends the write that does a call's work. False if its conditions fail. */
   async commit(request: TxnRequest): Promise<boolean> {
     return (await this.store.txn(request, this.calls).catch(failCommit)).succeeded;
@@ -152,86 +216,7 @@ export const JOB_STATES = [
  */
 export type JobState = (typeof JOB_STATES)[number];
 
-/** A taken id at one revision. */
-export interface Found {
-  readonly revision: number;
-  /** The key `id/ID`. */
-  readonly claim: Entry;
-  readonly status: JobStatus;
-  /** Null if the job is done, or if somebody has deleted its key. */
-  readonly place: { readonly entry: Entry; readonly job: StoredJob } | null;
-}
-
-/** Done jobs share their prefix with the ids of all others. */
-export function prefixOf(keys: Keys, state: JobState): string {
-  const { ready, lines: waiting, later: delayed, taken: running, failed, cancelled } = keys;
-  return { ready, waiting, delayed, running, failed, cancelled, done: keys.id('') }[state];
-}
-
-/** The state of the job that has this key. */
-export function stateOf(keys: Keys, key: string): JobState {
-  return KEY_KINDS[kindOf(keys, key) ?? 'id'].state ?? 'done';
-}
-
-/** Null if the id is free. */
-export async function findJob(queue: Access, id: string): Promise<Found | null> {
-  const { keys } = queue;
-  const { entries, revision } = await queue.range(keys.id(id));
-  const [claim] = entries;
-  if (claim === undefined) return null;
-  const status = storedStatusOf(keys, claim);
-  for await (const entry of candidates(queue.at(revision), id, status)) {
-    const job = jobOf(keys, entry);
-    if (job.id === id) return { revision, claim, status, place: { entry, job } };
-  }
-  return { revision, claim, status, place: null };
-}
-
-/** Null for no entry, and for a value that somebody has made unreadable. */
-export function readableJob(keys: Keys, entry: Entry | null | undefined): Located | null {
-  const job = entry && ifReadable(() => jobOf(keys, entry));
-  return job ? { entry, job } : null;
-}
-
-/** The order of the job that has this key. The key of a failed job does not show it. */
-export function storedOrderOf(keys: Keys, entry: Entry): string {
-  return entry.key.startsWith(keys.failed) ? failureOf(keys, entry).order : orderOf(entry.key);
-}
-
-/** The name of the worker that has this key below `taken`. */
-export function workerOf(keys: Keys, takenKey: string): string {
-  return takenKey.slice(keys.taken.length).split('/')[0] ?? '';
-}
-
-/** The keys that may hold a job, the likely ones first. */
-async function* candidates(
-  queue: Access,
-  id: string,
-  { state, order, priority, group, dueMs }: JobStatus & Whereabouts,
-): AsyncGenerator<Entry> {
-  const { keys } = queue;
-  const read = async (key: string) => (await queue.range(key)).entries;
-  const keysOf = (prefix: string) => queue.scan(prefix, { keysOnly: true });
-  if (state === 'failed') yield* await read(keys.failed + id);
-  if (state !== 'pending') return;
-  if (order !== undefined) {
-    if (dueMs !== undefined) yield* await read(keys.dueAt(dueMs) + order);
-    const place = placeFor(order, { priority });
-    if (group !== undefined) yield* await read(keys.line(group) + place);
-    yield* await read(keys.ready + place);
-    const [running, workers] = await Promise.all([
-      queue.count({ prefix: keys.taken }),
-      queue.count({ prefix: keys.workers }),
-    ]);
-    if (running > workers * SEARCHED_KEYS_PER_WORKER) {
-      const names: string[] = [];
-      for await (const { key } of keysOf(keys.workers)) names.push(key.slice(keys.workers.length));
-      yield* (await Promise.all(names.map((name) => read(keys.takenBy(name) + place)))).flat();
-    }
-    // This also finds the job of a worker that is gone.
-    for await (const { key } of keysOf(keys.taken))
-      if (orderOf(key) === order) yield* await read(key);
-  }
-  // The job's key was deleted, or its status is from a release up to 0.2.0, and names no place.
-  for (const prefix of [keys.taken, keys.later, keys.ready, keys.lines]) yield* queue.scan(prefix);
+/** A job with the revision of the read that has found it. */
+export interface Found extends Located {
+  readonly readAt: number;
 }

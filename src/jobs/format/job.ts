@@ -1,0 +1,148 @@
+import type { AddJob, JobRecord, JournalLine } from '../../api/index.ts';
+import { EMPTY_BYTES, utf8Bytes, utf8String } from '../../lib/index.ts';
+import { idBytes, type Keys, unescaped } from './keys.ts';
+import {
+  countsOf,
+  decode,
+  encode,
+  type JobBody,
+  type JobStatus,
+  type StoredFailure,
+  type StoredJob,
+} from './values.ts';
+
+/*
+ * A job as the state machine keeps it (api/queues/moves.ts). Its body, status and data are JSON.
+ * An empty body or status stands for that of a new job without options, so most jobs store none.
+ */
+
+/** No caller can give this `keepMs`. It stands for the default of an id that the caller gave. */
+export const GIVEN_ID_KEEP = 1;
+
+const NEW_BODY: JobBody = { attempts: 0 };
+const NEW_STATUS: JobStatus = { state: 'pending', attempts: 0 };
+const NEW_TEXT = encode(NEW_BODY);
+/** No text in UTF-8 has this byte. */
+const OF_CHILD = Uint8Array.of(0xff);
+
+/** A job as it was read or taken. */
+export interface Located<Job extends StoredJob = StoredJob> {
+  readonly keys: Keys;
+  readonly job: Job;
+  /** Its `key`, which names its steps. It sorts jobs roughly by age. */
+  readonly order: string;
+  /** That of its last move. For a running job, it is the fence. */
+  readonly revision: number;
+  readonly record: JobRecord;
+}
+
+export function textIn(bytes: Uint8Array): string {
+  return bytes.length === 0 ? '' : (utf8String(bytes) ?? '');
+}
+
+export function bytesOf(text: string | null | undefined): Uint8Array {
+  return text ? utf8Bytes(text) : EMPTY_BYTES;
+}
+
+export function idOf({ id }: Pick<JobRecord, 'id'>): string {
+  return unescaped(textIn(id));
+}
+
+/** A brief record gives the job of an empty body. @throws KvError as `decode`. */
+export function locate(keys: Keys, record: JobRecord): Located {
+  const id = idOf(record);
+  const isValid = ({ attempts }: JobBody): boolean => Number.isSafeInteger(attempts);
+  const job: StoredJob = {
+    ...(record.body.length === 0 ? NEW_BODY : decode(keys, rowFor(keys, id, record.body), isValid)),
+    id,
+    group: textIn(record.group) || null,
+    groupConcurrency: record.groupConcurrency || undefined,
+    priority: record.priority || null,
+    deduplication: textIn(record.deduplication) || undefined,
+    addedMs: record.addedMs,
+    keepMs: record.keepMs || undefined,
+    keepHistory: record.keepHistory === 'unset' ? undefined : record.keepHistory === 'yes',
+    json: textIn(record.data) || undefined,
+  };
+  return { keys, job, order: textIn(record.key), revision: record.revision, record };
+}
+
+export function isFailed(place: Located): place is Located<StoredFailure> {
+  return place.record.state === 'failed';
+}
+
+export function isPending({ state }: Pick<JobRecord, 'state'>): boolean {
+  return state !== 'done' && state !== 'failed';
+}
+
+/** A new copy of the job's data. */
+export function dataOf({ json }: Pick<StoredJob, 'json'>): unknown {
+  return json === undefined ? undefined : JSON.parse(json);
+}
+
+/** The group in which the job keeps a strict order; null for none. */
+export function orderedGroupOf({ group, groupConcurrency }: StoredJob): string | null {
+  return groupConcurrency === undefined ? group : null;
+}
+
+export function bodyOf(job: StoredJob): Uint8Array {
+  return utf8Bytes(bodyText(job));
+}
+
+/** The fields that `add` and `restore` share. */
+export function fieldsOfJob(job: StoredJob, order: string): Omit<AddJob, OnlyOfAdd> {
+  const body = bodyText(job);
+  return {
+    id: idBytes(job.id),
+    key: utf8Bytes(order),
+    priority: job.priority ?? 0,
+    dueMs: job.dueMs ?? 0,
+    group: bytesOf(job.group),
+    groupConcurrency: job.groupConcurrency ?? 0,
+    deduplication: bytesOf(job.deduplication),
+    addedMs: job.addedMs,
+    keepMs: job.keepMs ?? 0,
+    keepHistory: job.keepHistory === undefined ? 'unset' : job.keepHistory ? 'yes' : 'no',
+    body: body === NEW_TEXT ? EMPTY_BYTES : utf8Bytes(body),
+    data: bytesOf(job.json),
+  };
+}
+
+type OnlyOfAdd = 'type' | 'isAhead' | 'isStrict' | 'replaces' | 'delayMsMax';
+
+function bodyText(job: StoredJob): string {
+  const { id: _id, json: _json, addedMs: _added, priority: _priority, ...rest } = job;
+  const { group: _group, groupConcurrency: _limit, deduplication: _key, ...kept } = rest;
+  const { keepMs: _keepMs, keepHistory: _keepHistory, ...body } = kept;
+  return encode(body);
+}
+
+export function pendingStatus(job: StoredJob): Uint8Array {
+  const { error, progress } = job;
+  const last = error === undefined ? null : { error };
+  return utf8Bytes(encode({ state: 'pending', ...countsOf(job), ...last, progress }));
+}
+
+export function failedStatus(job: StoredFailure): Uint8Array {
+  return utf8Bytes(encode({ state: 'failed', ...countsOf(job), error: job.error }));
+}
+
+/** The status of a record or of a journal's line. @throws KvError as `decode`. */
+export function statusOf(keys: Keys, given: JobRecord | JournalLine): JobStatus {
+  const isValid = ({ state }: JobStatus): boolean => ['pending', 'done', 'failed'].includes(state);
+  const status =
+    given.status.length === 0
+      ? { ...NEW_STATUS }
+      : decode(keys, rowFor(keys, idOf(given), given.status), isValid);
+  const isRunning = ('state' in given ? given.state : given.change) === 'running';
+  return isRunning && status.state === 'pending' ? { ...status, isRunning } : status;
+}
+
+/** The name under which a suspended job awaits the end of a child. No `send` can give it. */
+export function childSignal(name: string): Uint8Array {
+  return briefConcat(OF_CHILD, utf8Bytes(name));
+}
+
+function rowFor(keys: Keys, id: string, value: Uint8Array): { key: string; value: string } {
+  return { key: `${keys.root}id/${id}`, value: textIn(value) };
+}

@@ -1,0 +1,28 @@
+import type { StoredJob } from '../format/index.ts';
+
+/** Pause before a job or a task that cannot get on yet is tried again. */
+export const DEFERRAL_PAUSE = { firstMs: 1_000, maxMs: 30_000 };
+/** The same for a name that no worker knows. Other jobs are often due at round times. */
+const UNKNOWN_NAME_PERIOD_MS = 299_993;
+const NO_HANDLER = 'a worker has no handler ';
+
+/** A job without a failure shows this as its error, while it waits for a worker with its name. */
+export function unknownNameError({ name }: StoredJob): string {
+  return (
+    NO_HANDLER +
+    (name === undefined
+      ? '"default", for jobs without a name'
+      : `for the name ${JSON.stringify(name)}`)
+  );
+}
+
+/** The job's error, unless that only explains a wait. */
+export function lastFailureOf({ error }: StoredJob): string | undefined {
+  return typeof error === 'string' && error.startsWith(NO_HANDLER) ? undefined : error;
+}
+
+/** The jobs whose name no worker knows share their due time, so that one read finds them. */
+export function unknownNamesDueMs(nowMs: number): number {
+  const periodMs = UNKNOWN_NAME_PERIOD_MS;
+  return (Math.floor(nowMs / periodMs) + 1) * periodMs;
+}
