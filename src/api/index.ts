@@ -136,10 +136,12 @@ export {
   JOB_CHANGES,
   type JournalLine,
   journalKeyOf,
+  ownerKeyOf,
   rangeOfReadJobs,
 } from './queues/journal.ts';
 export { JOB_LIMITS } from './queues/limits.ts';
 export * from './queues/moves.ts';
+export { jobReference, referenceKindOf } from './queues/references.ts';
 export { STOPPING_BYTE } from './queues/validate.ts';
 export {
   decodeQuotaChange,

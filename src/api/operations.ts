@@ -142,8 +142,8 @@ const STEPS: {
     data: 'keeps',
     validate: validateReadJobs,
     within: rootWithin,
-    bytes: ({ root, ids, after }) =>
-      ids.reduce((sum, id) => sum + id.length, root.length + after.length),
+    bytes: ({ root, ids, after, group }) =>
+      ids.reduce((sum, id) => sum + id.length, root.length + after.length + group.length),
     keys: (step) => [{ effect: 'none', range: rangeOfReadJobs(step), isRead: true }],
     mapValues: same,
   },

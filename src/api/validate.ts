@@ -147,7 +147,9 @@ function validateTxnOperation(
   if (operation.type === 'txn') return validateTxnParts(operation, totals, depthLeft - 1);
   const row = stepRowOf(operation);
   totals.bytes += row.bytes(operation);
-  if (operation.type === 'jobs') totals.moves += operation.moves.length;
+  if (operation.type === 'jobs')
+    for (const move of operation.moves)
+      totals.moves += move.type === 'take' ? Math.max(1, move.ids.length) : 1;
   if (operation.type === 'readJobs') totals.moves += operation.ids.length;
   return row.validate(operation, totals.limits);
 }

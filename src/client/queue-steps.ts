@@ -22,10 +22,15 @@ export function queueStep(step: JobsStep | ReadJobs): Step {
   return Object.assign({ txn: {} }, { [OF_QUEUE]: step });
 }
 
-/** Holds while the job has this revision. With 0, it holds if there is no such job. */
-export function jobCondition(root: Uint8Array, id: Uint8Array, revision: number): Condition {
+/** Compares the job's revision, which is 0 if there is no such job. */
+export function jobCondition(
+  root: Uint8Array,
+  id: Uint8Array,
+  revision: number,
+  relation: Compare['relation'] = 'equal',
+): Condition {
   const operand = { target: 'job', id, value: revision } as const;
-  const compare: Compare = { range: prefixRange(root), relation: 'equal', operand };
+  const compare: Compare = { range: prefixRange(root), relation, operand };
   return Object.assign({ key: root, version: 0 }, { [OF_QUEUE]: compare });
 }
 

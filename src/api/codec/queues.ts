@@ -1,7 +1,6 @@
 import { bytes, list, MessageType, member } from '../../lib/index.ts';
 import {
   JOB_ENDS,
-  JOB_LISTS,
   JOB_OUTCOMES,
   JOB_STATES,
   type JobMove,
@@ -11,6 +10,8 @@ import {
   type JobsResult,
   type JobsStep,
   KEEP_HISTORY,
+  READABLE_LISTS,
+  RESTORED_STATES,
   type ReadJobs,
   type ReadJobsResult,
 } from '../queues/moves.ts';
@@ -35,7 +36,27 @@ const FENCE = { id: bytes(1), revision: uint(2) };
 const TEXTS = { ...FENCE, status: bytes(3), body: bytes(4) };
 const LIMITS = { concurrency: uint(1), rateJobs: uint(2), ratePerMs: uint(3) };
 
-const ADD = { ...JOB_FIELDS, isAhead: flag(13), replaces: flag(14), delayMsMax: member(uint(15)) };
+const ADD = {
+  ...JOB_FIELDS,
+  isAhead: flag(13),
+  replaces: flag(14),
+  delayMsMax: member(uint(15)),
+  isStrict: flag(16),
+};
+
+const RESTORE = {
+  ...JOB_FIELDS,
+  state: choice(13, RESTORED_STATES),
+  status: bytes(14),
+  awaits: list(bytes(15)),
+  hasBegun: flag(16),
+  isAhead: flag(17),
+  losses: uint(18),
+  events: uint(19),
+  hasSteps: flag(20),
+  doneKeepMs: uint(21),
+  holdsKey: flag(22),
+};
 
 const REQUEUE = {
   ...TEXTS,
@@ -56,8 +77,15 @@ const END = {
   hasSteps: flag(9),
 };
 
-const SEND = { id: bytes(1), key: bytes(2), name: bytes(3), value: bytes(4), eventsMax: uint(5) };
-const TAKE = { lease: fixed64(1), slots: uint(2), onlyAhead: flag(3), offerMs: uint(4) };
+const SEND = {
+  id: bytes(1),
+  key: bytes(2),
+  name: bytes(3),
+  value: bytes(4),
+  eventsMax: uint(5),
+  beforeMs: uint(6),
+};
+const TAKE = { lease: fixed64(1), slots: uint(2), ids: list(bytes(3)), offerMs: uint(4) };
 
 const MOVE = new OneOf<JobMove>('move of a job', {
   add: [1, tagged('add', ADD)],
@@ -71,6 +99,7 @@ const MOVE = new OneOf<JobMove>('move of a job', {
   limit: [9, tagged('limit', LIMITS)],
   pause: [10, tagged('pause', { isPaused: flag(1) })],
   tick: [11, tagged('tick', { wallMs: uint(1) })],
+  restore: [12, tagged('restore', RESTORE)],
 });
 
 const STEP_ROW: Codec<JobStepRow> = new MessageType('JobStepRow', {
@@ -89,6 +118,8 @@ const RECORD: Codec<JobRecord> = new MessageType('JobRecord', {
   losses: uint(18),
   steps: list(inner(19, STEP_ROW)),
   lacksSteps: flag(20),
+  takes: uint(21),
+  after: bytes(22),
 });
 
 const MOVE_RESULT: Codec<JobMoveResult> = new MessageType('JobMoveResult', {
@@ -112,10 +143,13 @@ export const READ_JOBS: Codec<ReadJobs> = tagged('readJobs', {
   root: bytes(1),
   ids: list(bytes(2)),
   statusOnly: flag(3),
-  list: choice(4, ['all', ...JOB_LISTS]),
+  list: choice(4, READABLE_LISTS),
   limit: uint(5),
   after: bytes(6),
   descending: flag(7),
+  isBrief: flag(8),
+  group: bytes(9),
+  fromMs: uint(10),
 });
 
 export const READ_JOBS_RESULT: Codec<ReadJobsResult> = tagged('readJobs', {

@@ -2,28 +2,32 @@ import { EMPTY_BYTES as NONE } from '../../lib/index.ts';
 import type { JobMove, ReadJobs } from './moves.ts';
 
 const FENCED = { id: NONE, revision: 0, status: NONE, body: NONE } as const;
+const FIELDS = {
+  id: NONE,
+  key: NONE,
+  priority: 0,
+  dueMs: 0,
+  group: NONE,
+  groupConcurrency: 0,
+  deduplication: NONE,
+  addedMs: 0,
+  keepMs: 0,
+  keepHistory: 'unset',
+  body: NONE,
+  data: NONE,
+} as const;
 
 /** Each move with the values that an absent field has. A caller spreads one, and gives the rest. */
 export const MOVES: { readonly [Type in JobMove['type']]: Extract<JobMove, { type: Type }> } = {
   add: {
     type: 'add',
-    id: NONE,
-    key: NONE,
-    priority: 0,
-    dueMs: 0,
-    group: NONE,
-    groupConcurrency: 0,
-    deduplication: NONE,
-    addedMs: 0,
-    keepMs: 0,
-    keepHistory: 'unset',
-    body: NONE,
-    data: NONE,
+    ...FIELDS,
     isAhead: false,
     replaces: false,
     delayMsMax: null,
+    isStrict: false,
   },
-  take: { type: 'take', lease: 0n, slots: 0, onlyAhead: false, offerMs: 0 },
+  take: { type: 'take', lease: 0n, slots: 0, ids: [], offerMs: 0 },
   report: { type: 'report', ...FENCED },
   requeue: {
     type: 'requeue',
@@ -45,11 +49,25 @@ export const MOVES: { readonly [Type in JobMove['type']]: Extract<JobMove, { typ
     hasSteps: false,
   },
   release: { type: 'release', id: NONE, revision: 0 },
-  send: { type: 'send', id: NONE, key: NONE, name: NONE, value: NONE, eventsMax: 0 },
+  send: { type: 'send', id: NONE, key: NONE, name: NONE, value: NONE, eventsMax: 0, beforeMs: 0 },
   book: { type: 'book' },
   limit: { type: 'limit', concurrency: 0, rateJobs: 0, ratePerMs: 0 },
   pause: { type: 'pause', isPaused: false },
   tick: { type: 'tick', wallMs: 0 },
+  restore: {
+    type: 'restore',
+    ...FIELDS,
+    state: 'pending',
+    status: NONE,
+    awaits: [],
+    hasBegun: false,
+    isAhead: false,
+    losses: 0,
+    events: 0,
+    hasSteps: false,
+    doneKeepMs: 0,
+    holdsKey: false,
+  },
 };
 
 /** The same for a read. */
@@ -58,7 +76,10 @@ export const READ_JOBS: ReadJobs = {
   root: NONE,
   ids: [],
   statusOnly: false,
+  isBrief: false,
   list: 'all',
+  group: NONE,
+  fromMs: 0,
   limit: 0,
   after: NONE,
   descending: false,

@@ -13,10 +13,22 @@ import type { ReadJobs } from './moves.ts';
 
 /** It lies where listeners have their right. An id spells `%` as `%25`, so none has this name. */
 const JOURNAL = utf8Bytes('id/%journal');
+const OWNER = utf8Bytes('control/queue');
 const CHECKPOINTS = utf8Bytes('checkpoint/');
 
-/** A job is `removed` by a move, and has `expired` after its `keepMs`. */
-export const JOB_CHANGES = ['pending', 'running', 'done', 'failed', 'removed', 'expired'] as const;
+/**
+ * A job is `removed` by a move, and has `expired` after its `keepMs`. The line `closed` has no id.
+ * It says that the queue is empty, and will delete its journal.
+ */
+export const JOB_CHANGES = [
+  'pending',
+  'running',
+  'done',
+  'failed',
+  'removed',
+  'expired',
+  'closed',
+] as const;
 
 export interface JournalLine {
   readonly change: (typeof JOB_CHANGES)[number];
@@ -27,6 +39,11 @@ export interface JournalLine {
 
 export function journalKeyOf(root: Uint8Array): Uint8Array {
   return briefConcat(root, JOURNAL);
+}
+
+/** A queue has its jobs only while this key has the value that the state machine gave it. */
+export function ownerKeyOf(root: Uint8Array): Uint8Array {
+  return briefConcat(root, OWNER);
 }
 
 /** The keys that a reader must be allowed to read. The journal shows all statuses anyway. */

@@ -32,11 +32,12 @@ export type JobMove =
   | BookStart
   | LimitQueue
   | PauseQueue
-  | TickQueue;
+  | TickQueue
+  | RestoreJob;
 
 /** The fields of a job that its producer chooses. */
 interface JobFields {
-  /** It has no `/`, and does not begin with the byte 255. */
+  /** It has no `/`, and begins with a byte below 251. */
   readonly id: Uint8Array;
   /** Differs for all jobs that ever have this id. It names the job's steps. */
   readonly key: Uint8Array;
@@ -71,7 +72,34 @@ export interface AddJob extends JobFields {
   readonly replaces: boolean;
   /** A replaced job is due at most so long after its `addedMs`. Null for no limit. */
   readonly delayMsMax: number | null;
+  /** In place of the outcome `otherGroup`, the transaction is refused with INVALID_ARGUMENT. */
+  readonly isStrict: boolean;
 }
+
+/** Adds a job that has lived elsewhere. It writes no line of the journal. Outcomes: `ok`; `exists`. */
+export interface RestoreJob extends JobFields {
+  readonly type: 'restore';
+  readonly state: (typeof RESTORED_STATES)[number];
+  readonly status: Uint8Array;
+  /** They count only for a pending job with a `dueMs`. */
+  readonly awaits: readonly Uint8Array[];
+  readonly hasBegun: boolean;
+  readonly isAhead: boolean;
+  readonly losses: number;
+  /** Its stored events that count towards its limit. */
+  readonly events: number;
+  /** It may have steps or events. */
+  readonly hasSteps: boolean;
+  /** The log time for which a done job stays. */
+  readonly doneKeepMs: number;
+  /**
+   * The first such pending job has its deduplication key, and the second is the successor. A failed
+   * job has the key if no other job has it, and is otherwise `outdated`.
+   */
+  readonly holdsKey: boolean;
+}
+
+export const RESTORED_STATES = ['pending', 'failed', 'done'] as const;
 
 /** Outcomes: `ok`, perhaps without a job; `paused`; `limited`; `leaseEnded`. */
 export interface TakeJobs {
@@ -79,8 +107,8 @@ export interface TakeJobs {
   /** It stands for the worker. The jobs return to the queue when it ends. */
   readonly lease: bigint;
   readonly slots: number;
-  /** Takes only from the lane of begun work. */
-  readonly onlyAhead: boolean;
+  /** Unless it is empty, the take gives only those of these jobs that are ready, in this order. */
+  readonly ids: readonly Uint8Array[];
   /** Above 0, the jobs are an *offer*. Each returns after this time, unless its worker reports. */
   readonly offerMs: number;
 }
@@ -142,7 +170,7 @@ export interface ReleaseJob extends JobFence {
   readonly type: 'release';
 }
 
-/** Outcomes: `ok`; `duplicate`; `done`; `unknown`; `tooMany`. */
+/** Outcomes: `ok`; `duplicate`; `done`; `unknown`; `stale`; `tooMany`. */
 export interface SendEvent {
   readonly type: 'send';
   readonly id: Uint8Array;
@@ -153,6 +181,8 @@ export interface SendEvent {
   readonly value: Uint8Array;
   /** The event counts towards this limit of its job; 0 if it does not count. */
   readonly eventsMax: number;
+  /** Above 0, the move is `stale` unless the job awaits this very name until after this wall time. */
+  readonly beforeMs: number;
 }
 
 /** Counts a start against the rate, such as the retry of a step. Outcomes: `ok`; `limited`. */
@@ -237,6 +267,10 @@ export interface JobRecord extends JobFields, JobFence, JobTexts {
   readonly steps: readonly JobStepRow[];
   /** In a take: those keys were too many, and the worker must read them. */
   readonly lacksSteps: boolean;
+  /** Its takes so far, with the present one. 0 for a done job. */
+  readonly takes: number;
+  /** In a read: the id of the job that this successor waits for. */
+  readonly after: Uint8Array;
 }
 
 export interface JobStepRow {
@@ -250,16 +284,24 @@ export const JOB_LISTS = ['ahead', ...JOB_STATES] as const;
 
 export type JobList = (typeof JOB_LISTS)[number];
 
+/** `all` has every job, by id. `inTurn` has both lanes as takes give them, and only ascends. */
+export const READABLE_LISTS = ['all', ...JOB_LISTS, 'inTurn'] as const;
+
 /** Reads jobs by their ids, or a page of a list. */
 export interface ReadJobs {
   readonly type: 'readJobs';
   readonly root: Uint8Array;
-  /** The answer lacks the ids that have no job. */
+  /** The answer lacks the ids that have no job. Without `statusOnly`, see also `jobReference`. */
   readonly ids: readonly Uint8Array[];
-  /** Gives only `id`, `state`, `revision` and `status`, and then needs only the journal's right. */
+  /** Gives only `id`, `key`, `state`, `revision` and `status`. It needs only the journal's right. */
   readonly statusOnly: boolean;
-  /** `all` has every job, in the order of the ids. */
-  readonly list: JobList | 'all';
+  /** Leaves out `status`, `body` and `data`. */
+  readonly isBrief: boolean;
+  readonly list: (typeof READABLE_LISTS)[number];
+  /** For the list `waiting`. Unless it is empty, the page and that count are this group's. */
+  readonly group: Uint8Array;
+  /** For the ascending list `delayed`: the first page begins at this due time. */
+  readonly fromMs: number;
   /** The jobs of the page; 0 for none. */
   readonly limit: number;
   /** The `next` of the previous page. */

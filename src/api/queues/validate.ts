@@ -3,12 +3,15 @@ import { type KeyRange, prefixRange } from '../key-range.ts';
 import { invalid, type Refusal } from '../validate-parts.ts';
 import { JOB_LIMITS } from './limits.ts';
 import type { JobMove, JobsStep, ReadJobs } from './moves.ts';
+import { FIRST_REFERENCE_BYTE, referenceKindOf } from './references.ts';
 
 /* The form of the queue's steps. The rules of ../validate.ts apply. */
 
 const { nameBytesMax, rootBytesMax, priorityMax, timeMsMax, awaitsMax, jobsMax } = JOB_LIMITS;
 const SLASH = 0x2f;
 const MOVE_OVERHEAD_BYTES = 64;
+/** The state machine counts on from there. */
+const COUNT_MAX = 2 ** 32;
 /** The ids of lingering handlers begin with it. No text in UTF-8 has it. */
 export const STOPPING_BYTE = 0xff;
 
@@ -22,6 +25,8 @@ const BAD_COUNT = invalid(`a take or a page has at most ${jobsMax} jobs`);
 const BAD_AWAITS = invalid(`a job awaits at most ${awaitsMax} events by name`);
 const BAD_CURSOR = invalid('no page of jobs has ended at this place');
 const BAD_RATE = invalid('a rate needs both its jobs and its time');
+const BAD_PAGE = invalid('this list of jobs has no such group, start or direction');
+const BIG_COUNT = invalid(`a count in a job is at most ${COUNT_MAX}`);
 const LIST_OF_STATUSES = invalid('a list of jobs needs the right to read their queue');
 
 export function validateJobs({ root, moves }: JobsStep): Refusal | null {
@@ -33,9 +38,12 @@ export function validateJobs({ root, moves }: JobsStep): Refusal | null {
 }
 
 export function validateReadJobs(step: ReadJobs): Refusal | null {
-  const { root, ids, limit, statusOnly, after } = step;
+  const { root, ids, limit, statusOnly, after, list, group, fromMs, descending } = step;
   if (after.length > 2 * nameBytesMax) return BAD_CURSOR;
-  if (!ids.every(isId)) return BAD_ID;
+  if (!ids.every(statusOnly ? isId : isIdOrReference)) return BAD_ID;
+  if (group.length > 0 && (list !== 'waiting' || !isName(group))) return BAD_PAGE;
+  if (fromMs > 0 && (list !== 'delayed' || descending || fromMs > timeMsMax)) return BAD_PAGE;
+  if (descending && list === 'inTurn') return BAD_PAGE;
   if (limit > jobsMax) return BAD_COUNT;
   return statusOnly && limit > 0 ? LIST_OF_STATUSES : validateRoot(root);
 }
@@ -45,7 +53,7 @@ export function validateJobCondition(range: KeyRange, id: Uint8Array): Refusal |
   const { to } = prefixRange(range.from);
   const isPrefix = to === null || range.to === null ? to === range.to : equalBytes(to, range.to);
   if (!isPrefix) return BAD_ROOT;
-  return isId(id) ? validateRoot(range.from) : BAD_ID;
+  return isIdOrReference(id) ? validateRoot(range.from) : BAD_ID;
 }
 
 function validateRoot({ length }: Uint8Array): Refusal | null {
@@ -54,24 +62,37 @@ function validateRoot({ length }: Uint8Array): Refusal | null {
 
 function isId(id: Uint8Array): boolean {
   const hasLength = id.length > 0 && id.length <= nameBytesMax;
-  return hasLength && id[0] !== STOPPING_BYTE && !id.includes(SLASH);
+  return hasLength && (id[0] ?? 0) < FIRST_REFERENCE_BYTE && !id.includes(SLASH);
+}
+
+/** The longest reference has its kind, an id, a slash and a key. */
+function isIdOrReference(id: Uint8Array): boolean {
+  return referenceKindOf(id) === undefined ? isId(id) : id.length <= 2 * nameBytesMax + 2;
 }
 
 function validateMove(move: JobMove): Refusal | null {
   if ('id' in move && !isId(move.id)) return BAD_ID;
   if (largestValueOf(move) > JOB_LIMITS.valueBytesMax) return BIG_VALUE;
   if ('priority' in move && move.priority > priorityMax) return BAD_PRIORITY;
+  if ('awaits' in move && move.awaits.length > awaitsMax) return BAD_AWAITS;
+  if ('awaits' in move && !move.awaits.every(isName)) return BAD_NAME;
   switch (move.type) {
     case 'add':
       return (
         names(move.key, move.group, move.deduplication) ??
         times(move.dueMs, move.addedMs, move.delayMsMax ?? 0)
       );
+    case 'restore':
+      if (Math.max(move.losses, move.events) > COUNT_MAX) return BIG_COUNT;
+      return (
+        names(move.key, move.group, move.deduplication) ??
+        times(move.dueMs, move.addedMs, move.doneKeepMs)
+      );
     case 'take':
+      if (!move.ids.every(isId)) return BAD_ID;
       return move.slots > jobsMax ? BAD_COUNT : times(move.offerMs);
     case 'requeue':
-      if (move.awaits.length > awaitsMax) return BAD_AWAITS;
-      return move.awaits.every(isName) ? times(move.dueMs, move.lingerMs) : BAD_NAME;
+      return times(move.dueMs, move.lingerMs);
     case 'end':
       return times(move.keepMs, move.lingerMs);
     case 'send':
@@ -92,6 +113,8 @@ function validateMove(move: JobMove): Refusal | null {
 
 function largestValueOf(move: JobMove): number {
   if (move.type === 'add') return Math.max(move.body.length, move.data.length);
+  if (move.type === 'restore')
+    return Math.max(move.body.length, move.data.length, move.status.length);
   if (move.type === 'send') return move.value.length;
   return 'status' in move ? Math.max(move.status.length, move.body.length) : 0;
 }
@@ -116,13 +139,15 @@ export function bytesOfJobs({ root, moves }: JobsStep): number {
 /** With the framing, so that the largest number of moves stays within a request's overhead. */
 function bytesOfMove(move: JobMove): number {
   let bytes = MOVE_OVERHEAD_BYTES;
-  if (move.type === 'add') {
+  if ('awaits' in move) for (const name of move.awaits) bytes += 3 + name.length;
+  if (move.type === 'take') for (const id of move.ids) bytes += 3 + id.length;
+  if (move.type === 'restore') bytes += MOVE_OVERHEAD_BYTES + move.status.length;
+  if (move.type === 'add' || move.type === 'restore') {
     const { id, key, group, deduplication, body, data } = move;
     bytes += id.length + key.length + group.length + deduplication.length;
     return bytes + body.length + data.length;
   }
   if (move.type === 'send') bytes += move.key.length + move.name.length + move.value.length;
-  if (move.type === 'requeue') for (const name of move.awaits) bytes += 3 + name.length;
   if ('status' in move) bytes += move.status.length + move.body.length;
   return 'id' in move ? bytes + move.id.length : bytes;
 }

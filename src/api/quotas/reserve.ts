@@ -18,12 +18,16 @@ export const RESERVE_ENDS = { adding: 1, small: 1.5, freeing: 2 } as const;
 /** A job's failure fits into this, with its stack. */
 const SMALL_BYTES_MAX = 16 * 1024;
 
+/** The largest answer to an awaited event that may use the reserve. */
+const ANSWER_BYTES_MAX = 4 * 1024;
+
 type Write = 'put' | 'leasedPut' | 'delete';
 
 const OF_QUEUE =
   /queue\/[^/]+\/(checkpoint|control|id|later-notice|later|line|ready|taken|worker)\/(.*)/s;
 const JOB_FOLDERS = ['ready', 'line', 'later', 'taken'];
 const WORKER = /^[0-9a-f]{15}(\/|$)/;
+const REGISTRATION = /^worker\/[0-9a-f]{16}$/;
 
 /** By folder: the writes that let a job go on, if the key after the folder fits `rest`. */
 const OF_WORKERS: Readonly<Record<string, { writes: readonly Write[]; rest: RegExp }>> = {
@@ -74,6 +78,7 @@ export function workerCommandOf(operation: TxnOperation): WorkerCommand | null {
 }
 
 function isOfWorker({ write, folder, rest }: QueueWrite): boolean {
+  if (folder === 'control' && REGISTRATION.test(rest)) return write !== 'put';
   const rule = OF_WORKERS[folder];
   return rule?.writes.includes(write) === true && rule.rest.test(rest);
 }
@@ -112,8 +117,9 @@ function writesOf(step: TxnOperation): (QueueWrite | null)[] {
 function writeOfMove(root: Uint8Array, move: JobMove, at: number): QueueWrite {
   const put = { write: 'put', key: root, isMove: false } as const;
   if (move.type === 'add') return { ...put, folder: 'ready', rest: `new-${at}` };
-  if (move.type === 'send') return { ...put, folder: 'id', rest: '' };
-  const isMove = !('status' in move);
+  if (move.type === 'send' && move.value.length > (move.beforeMs > 0 ? ANSWER_BYTES_MAX : 0))
+    return { ...put, folder: 'id', rest: '' };
+  const isMove = !('status' in move || 'value' in move);
   return { ...put, folder: 'taken', rest: '0'.repeat(15), isMove };
 }
 

@@ -2,7 +2,6 @@
 import * as fc from 'fast-check';
 import {
   JOB_ENDS,
-  JOB_LISTS,
   JOB_OUTCOMES,
   JOB_STATES,
   type JobMove,
@@ -10,6 +9,8 @@ import {
   KEEP_HISTORY,
   MOVES,
   READ_JOBS,
+  READABLE_LISTS,
+  RESTORED_STATES,
   type TxnOperation,
   type TxnOperationResult,
 } from '../index.ts';
@@ -38,20 +39,23 @@ function like<T extends object>(defaults: T, own: Record<string, fc.Arbitrary<un
 const keepHistory = fc.constantFrom(...KEEP_HISTORY);
 const move = fc.oneof(
   ...Object.values<JobMove>(MOVES).map((each) =>
-    like(each, { keepHistory, state: fc.constantFrom(...JOB_ENDS) }),
+    like(each, {
+      keepHistory,
+      state: fc.constantFrom(...(each.type === 'end' ? JOB_ENDS : RESTORED_STATES)),
+    }),
   ),
 );
 
 export const arbQueueStep: fc.Arbitrary<TxnOperation> = fc.oneof(
   fc.record({ type: fc.constant('jobs' as const), root: bytes, moves: few(move) }),
-  like(READ_JOBS, { list: fc.constantFrom('all', ...JOB_LISTS) }),
+  like(READ_JOBS, { list: fc.constantFrom(...READABLE_LISTS) }),
 );
 
-const { type: _add, isAhead: _ahead, replaces: _replaces, delayMsMax: _max, ...FIELDS } = MOVES.add;
+const { type, isAhead, replaces, delayMsMax, isStrict, ...FIELDS } = MOVES.add;
 const RECORD: JobRecord = {
   ...FIELDS,
   ...{ revision: 0, status: FIELDS.body, state: 'ready', awaits: [], lease: 0n, losses: 0 },
-  ...{ steps: [], lacksSteps: false },
+  ...{ steps: [], lacksSteps: false, takes: 0, after: FIELDS.id },
 };
 const steps = few(fc.record({ name: bytes, modRevision: uint, value: bytes }));
 const jobs = few(like(RECORD, { keepHistory, state: fc.constantFrom(...JOB_STATES), steps }));

@@ -105,6 +105,7 @@ const QUEUE_ENUMS: Readonly<Record<string, readonly [prefix: string, initial: st
   outcome: ['JOB_OUTCOME', 'ok'],
   list: ['JOB_LIST', 'all'],
   state: ['JOB_STATE', 'ready'],
+  'restore.state': ['RESTORED_STATE', 'pending'],
   'end.state': ['JOB_END', 'done'],
 };
 

@@ -1,8 +1,9 @@
-import type { AddJob, JobMoveResult } from '../../api/index.ts';
+import type { AddJob, JobMoveResult, RestoreJob } from '../../api/index.ts';
 import { bytesKey } from '../../lib/index.ts';
 import { enqueue } from './admission.ts';
 import type { Job } from './job.ts';
 import type { Queue } from './queue.ts';
+import { roundedEnd } from './rate.ts';
 import { only } from './results.ts';
 import { bytesOfText } from './rows.ts';
 
@@ -14,14 +15,56 @@ export function add(queue: Queue, move: AddJob): JobMoveResult {
   const deduplication = textOf(move.deduplication);
   if (deduplication !== '') {
     const key = queue.deduplication(deduplication);
-    const last = pendingOf(queue, key.next === '' ? key.first : key.next);
+    const last = lastPendingOf(queue, deduplication);
     if (last === null) key.first = id;
     else if (!move.replaces) return { ...only('kept'), id: bytesOfText(last.id) };
-    else if (!last.hasBegun && last.state !== 'running')
+    else if (isReplaceable(last))
       return { ...only(replace(queue, last, move)), id: bytesOfText(last.id) };
     else if (couldBlock(move, last)) return { ...only('otherGroup'), id: bytesOfText(last.id) };
     else key.next = id;
   }
+  const job = newJob(queue, id, move);
+  queue.note('pending', job);
+  enqueue(queue, job);
+  return only('ok');
+}
+
+export function restore(queue: Queue, move: RestoreJob): JobMoveResult {
+  queue.create();
+  const id = bytesKey(move.id);
+  if (queue.job(id).state !== null) return only('exists');
+  const hasKey = move.holdsKey && move.state !== 'done' && restoreKey(queue, id, move);
+  const job = newJob(queue, id, move);
+  if (!hasKey && move.state !== 'failed') job.deduplication = '';
+  job.status = move.status;
+  job.hasBegun = move.hasBegun;
+  job.isAhead ||= move.hasBegun;
+  job.losses = move.losses;
+  if (move.state === 'pending') job.awaits = move.awaits;
+  else job.dueMs = 0;
+  if (move.state === 'done') job.endMs = roundedEnd(queue.context.nowMs, move.doneKeepMs);
+  else {
+    // Its next take and its end then look for its steps.
+    job.takes = Number(move.hasBegun || move.hasSteps);
+    job.events = move.events === 0 ? 0 : move.events + 1;
+  }
+  if (move.state === 'pending') enqueue(queue, job);
+  else queue.enlist(job, move.state);
+  return only('ok');
+}
+
+/** False if the deduplication key has no room for the job. */
+function restoreKey(queue: Queue, id: string, move: RestoreJob): boolean {
+  if (move.deduplication.length === 0) return false;
+  const key = queue.deduplication(bytesKey(move.deduplication));
+  const first = pendingOf(queue, key.first);
+  if (move.state === 'failed') key.first ||= id;
+  else if (first === null) key.first = id;
+  else if (key.next === '' && !couldBlock(move, first)) key.next = id;
+  return key.first === id || key.next === id;
+}
+
+function newJob(queue: Queue, id: string, move: AddJob | RestoreJob): Job {
   const job = queue.newJob(id);
   job.seq = queue.head.nextSeq++;
   job.key = move.key;
@@ -29,20 +72,28 @@ export function add(queue: Queue, move: AddJob): JobMoveResult {
   job.dueMs = move.dueMs;
   job.group = textOf(move.group);
   job.groupConcurrency = job.group === '' ? 0 : move.groupConcurrency;
-  job.deduplication = deduplication;
+  job.deduplication = textOf(move.deduplication);
   job.addedMs = move.addedMs;
   job.keepMs = move.keepMs;
   job.keepHistory = move.keepHistory;
   job.isAhead = move.isAhead;
   job.body = move.body;
   queue.setData(job, move.data);
-  queue.note('pending', job);
-  enqueue(queue, job);
-  return only('ok');
+  return job;
+}
+
+/** The job that an add with this deduplication key meets. */
+export function lastPendingOf(queue: Queue, deduplication: string): Job | null {
+  const { first, next } = queue.deduplication(deduplication);
+  return pendingOf(queue, next === '' ? first : next);
+}
+
+export function isReplaceable(job: Job): boolean {
+  return !job.hasBegun && job.state !== 'running';
 }
 
 /** An ordered successor could hold the place that the job before it needs for its next run. */
-function couldBlock({ group, groupConcurrency }: AddJob, first: Job): boolean {
+function couldBlock({ group, groupConcurrency }: AddJob | RestoreJob, first: Job): boolean {
   return group.length > 0 && groupConcurrency === 0 && first.groupConcurrency > 0;
 }
 

@@ -146,6 +146,8 @@ export function recordOf(job: Job, state: JobRecordState, data: Uint8Array): Ope
     losses: job.losses,
     steps: [],
     lacksSteps: false,
+    takes: job.takes,
+    after: EMPTY_BYTES,
   };
 }
 
@@ -153,7 +155,8 @@ export type OpenRecord = { -readonly [Field in keyof JobRecord]: JobRecord[Field
 
 /** The bytes of a record that count towards a page. */
 export function bytesOfRecord(job: JobRecord): number {
-  const names = job.id.length + job.key.length + job.group.length + job.deduplication.length;
+  const names =
+    job.id.length + job.key.length + job.group.length + job.deduplication.length + job.after.length;
   const awaited = job.awaits.reduce((bytes, name) => bytes + name.length, 0);
   return names + awaited + job.status.length + job.body.length + job.data.length;
 }

@@ -73,7 +73,7 @@ test('begun work and new jobs take turns, so neither starves', () => {
 test('a worker near a quota can take only begun work', () => {
   q.addAll('urgent', { priority: 1 });
   q.addAll('child', { isAhead: true });
-  expect(q.take({ onlyAhead: true })).toBe('child');
+  expect(q.take({ ids: ['child'] })).toBe('child');
 });
 
 test('only the take that holds a job can report, requeue or end it', () => {
@@ -307,7 +307,7 @@ test.each(['all', 'ready'] as const)('the pages of the list %s give each job onc
 // ── rights and quotas ──────────────────────────────────────────────────────────────────────────
 
 test("a listener's right shows statuses, and nothing else of a job or its queue", () => {
-  q.addAll('a', { data: 'secret', body: 'secret', group: 'secret', key: 'secret' });
+  q.addAll('a', { data: 'secret', body: 'secret', group: 'secret' });
   q.on('a', 'requeue', { status: 'half' });
   q.do('limit', { concurrency: 7 });
   q.add('ann');

@@ -1,6 +1,6 @@
 import type { JobMove, JobMoveResult, LimitQueue, PauseQueue } from '../../api/index.ts';
 import { unreachable } from '../../lib/index.ts';
-import { add } from './add.ts';
+import { add, restore } from './add.ts';
 import { end, release, report, requeue } from './fenced-moves.ts';
 import type { Queue } from './queue.ts';
 import { only } from './results.ts';
@@ -33,6 +33,8 @@ export function executeMove(queue: Queue, move: JobMove): JobMoveResult {
       return pause(queue, move);
     case 'tick':
       return tick(queue, move);
+    case 'restore':
+      return restore(queue, move);
     default:
       return unreachable(move);
   }

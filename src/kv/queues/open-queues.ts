@@ -10,14 +10,14 @@ import {
   type ReadJobs,
   type ReadJobsResult,
 } from '../../api/index.ts';
-import { briefConcat, briefCopy, bytesKey, type Work } from '../../lib/index.ts';
+import { briefConcat, briefCopy, bytesKey, utf8String, type Work } from '../../lib/index.ts';
 import type { Mvcc } from '../mvcc.ts';
 import { readChangeId } from '../rows.ts';
 import { queueOfWorker } from './directory.ts';
 import { bytesOfRecord } from './job.ts';
 import { executeMove } from './moves.ts';
 import { Queue, type QueueContext } from './queue.ts';
-import { readJobs } from './read.ts';
+import { jobNamed, readJobs } from './read.ts';
 import { bytesOfText, MeteredTables, textOfLease } from './rows.ts';
 import { loseWorker } from './upkeep.ts';
 
@@ -40,9 +40,9 @@ export class OpenQueues {
 
   /** 0 if there is no such job. */
   revisionOf(root: Uint8Array, id: Uint8Array): number {
-    const job = this.#queue(root).job(bytesKey(id));
+    const job = jobNamed(this.#queue(root), id);
     this.#count(0);
-    return job.state === null ? 0 : job.revision;
+    return job?.revision ?? 0;
   }
 
   /** @throws KvError TOO_LARGE, like all other methods. The caller must then roll back. */
@@ -50,6 +50,8 @@ export class OpenQueues {
     const queue = this.#queue(root);
     const results = moves.map((move) => {
       const result = executeMove(queue, move);
+      if (move.type === 'add' && move.isStrict && result.outcome === 'otherGroup')
+        throw otherGroup(result.id);
       for (const job of result.jobs) this.#mvcc.spendBytes(bytesOfRecord(job));
       this.#count(move.type === 'tick' ? JOB_LIMITS.jobsMax : result.jobs.length);
       if (queue.journalBytes > JOB_LIMITS.journalBytesMax) throw tooMuch();
@@ -167,6 +169,14 @@ function stepKeyOf(root: Uint8Array, name: string): Uint8Array {
 
 function changedTwice(): KvError {
   return new KvError('INVALID_ARGUMENT', 'a move of a job changes a key of another step');
+}
+
+function otherGroup(id: Uint8Array): KvError {
+  const job = JSON.stringify(utf8String(id) ?? bytesKey(id));
+  const said = `deduplication.replace cannot change the group of job ${job}`;
+  const advice = 'give each add of that key the same group, or cancel that job first';
+  const message = `add: ${said}, or whether it keeps that group's order; ${advice}`;
+  return new KvError('INVALID_ARGUMENT', message);
 }
 
 function tooMuch(): KvError {

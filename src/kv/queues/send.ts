@@ -10,6 +10,10 @@ export function send(queue: Queue, move: SendEvent): JobMoveResult {
   const isOther = move.key.length > 0 && !equalBytes(move.key, job.key);
   if (job.state === null || isOther) return only('unknown');
   if (job.state === 'done') return only('done');
+  if (move.beforeMs > 0) {
+    const isNamed = job.awaits.some((name) => equalBytes(name, move.name));
+    if (!isNamed || job.dueMs <= move.beforeMs) return only('stale');
+  }
   if (move.value.length > 0) {
     const name = `${job.id}/${bytesKey(job.key)}.events/${bytesKey(move.name)}`;
     if (queue.newEvents.has(name) || queue.context.hasStepKey(queue.root, name))

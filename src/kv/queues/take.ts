@@ -1,5 +1,5 @@
 import { JOB_LIMITS, type JobMoveResult, type JobRecord, type TakeJobs } from '../../api/index.ts';
-import { EMPTY_BYTES } from '../../lib/index.ts';
+import { bytesKey, EMPTY_BYTES } from '../../lib/index.ts';
 import { workerRowOf } from './directory.ts';
 import type { Head } from './head.ts';
 import { bytesOfRecord, recordOf } from './job.ts';
@@ -32,7 +32,7 @@ export function take(queue: Queue, move: TakeJobs): JobMoveResult {
   if (head.isPaused) return only('paused');
   const room = roomIn(head, context.nowMs);
   if (room === 0) return { ...only('limited'), waitMs: rateWaitMs(head, context.nowMs) };
-  const jobs = takeInTurn(queue, move, Math.min(move.slots, room));
+  const jobs = takeJobs(queue, move, Math.min(move.slots, room));
   if (jobs.length === 0) return only('ok');
   countStarts(queue, jobs.length);
   const row = workerRowOf(context.tables, worker, queue.rootText);
@@ -40,24 +40,54 @@ export function take(queue: Queue, move: TakeJobs): JobMoveResult {
   return { ...only('ok'), jobs };
 }
 
-function takeInTurn(queue: Queue, move: TakeJobs, count: number): JobRecord[] {
-  const { head, context } = queue;
+/** A ready job, and the turn that follows its take. */
+export interface Turn {
+  readonly id: string;
+  readonly tookAhead: boolean;
+  /** The cursor of each lane. */
+  readonly ahead: string;
+  readonly ready: string;
+}
+
+/** The next jobs of both lanes, in the order in which takes give them. */
+export function inTurn(queue: Queue, count: number, from: Omit<Turn, 'id'>): Turn[] {
   const firstOf = (lane: 'ahead' | 'ready'): Listed[] =>
     queue
       .list(lane)
-      .first({ limit: Math.min(count, head.counts[lane]) })
+      .first({ limit: Math.min(count, queue.head.counts[lane]), after: from[lane] })
       .reverse();
-  const [ahead, fresh] = [firstOf('ahead'), move.onlyAhead ? [] : firstOf('ready')];
+  const [begun, fresh] = [firstOf('ahead'), firstOf('ready')];
+  const turns: Turn[] = [];
+  for (let { tookAhead, ahead, ready } = from; turns.length < count;) {
+    const [begunRank, freshRank] = [begun.at(-1)?.rank ?? NEVER, fresh.at(-1)?.rank ?? NEVER];
+    tookAhead = begunRank === freshRank ? !tookAhead : begunRank < freshRank;
+    const next = (tookAhead ? begun : fresh).pop();
+    if (next === undefined) break;
+    if (tookAhead) ahead = next.cursor;
+    else ready = next.cursor;
+    turns.push({ id: next.id, tookAhead, ahead, ready });
+  }
+  return turns;
+}
+
+function takeJobs(queue: Queue, move: TakeJobs, count: number): JobRecord[] {
+  const { head, context } = queue;
+  const from = { tookAhead: head.tookAhead, ahead: '', ready: '' };
+  const turns =
+    move.ids.length === 0
+      ? inTurn(queue, count, from)
+      : move.ids.map((id) => ({ ...from, id: bytesKey(id) }));
   const worker = textOfLease(move.lease);
   const endMs = move.offerMs === 0 ? 0 : Math.min(context.nowMs + move.offerMs, NEVER - 1);
   const jobs: JobRecord[] = [];
-  for (let bytes = 0; jobs.length < count && bytes < JOB_LIMITS.pageBytes;) {
-    const [aheadRank, freshRank] = [ahead.at(-1)?.rank ?? NEVER, fresh.at(-1)?.rank ?? NEVER];
-    const isAhead = aheadRank === freshRank ? !head.tookAhead : aheadRank < freshRank;
-    const next = (isAhead ? ahead : fresh).pop();
-    if (next === undefined) break;
-    head.tookAhead = isAhead;
-    const job = queue.job(next.id);
+  let bytes = 0;
+  for (const { id, tookAhead } of turns) {
+    if (jobs.length === count || bytes >= JOB_LIMITS.pageBytes) break;
+    // The transaction is then refused. Jobs that are not ready could fill the memory first.
+    if (context.tables.bytes > JOB_LIMITS.rowBytesMax) break;
+    const job = queue.job(id);
+    if (job.state !== 'ready') continue;
+    head.tookAhead = tookAhead;
     queue.unlist(job);
     job.worker = worker;
     job.endMs = endMs;

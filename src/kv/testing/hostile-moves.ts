@@ -1,17 +1,20 @@
 /** Moves of jobs for the fuzzers. They use few names, so that jobs meet each other. */
 import {
+  type AddJob,
   JOB_ENDS,
   JOB_LIMITS,
-  JOB_LISTS,
   type JobMove,
+  jobReference,
   KEEP_HISTORY,
+  READABLE_LISTS,
+  RESTORED_STATES,
   type ReadJobs,
 } from '../../api/index.ts';
 import type { Prng } from '../../lib/index.ts';
 import { text } from './harness.ts';
 
 const { nameBytesMax, priorityMax, timeMsMax } = JOB_LIMITS;
-const IDS = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h', 'a\0', '\0', '\xfe\xff'];
+const IDS = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h', 'a\0', '\0', '\xfa\xff'];
 const NAMES = ['', '', 'x', 'y', '\xff'];
 const LEASES = [1n, 1n, 2n, 3n, 2n ** 64n - 1n];
 
@@ -35,7 +38,8 @@ export class HostileMoves {
       add: () => this.#add(fence.id),
       take: () => {
         const lease = this.#pick(LEASES);
-        const wishes = { onlyAhead: this.#prng.chance(0.1), offerMs: this.#time() };
+        const ids = this.#prng.chance(0.2) ? [fence.id, text(this.#pick(IDS))] : [];
+        const wishes = { ids, offerMs: this.#time() };
         return { type: 'take', lease, slots: this.#pick([0, 1, 1, 3, 1_000]), ...wishes };
       },
       report: () => ({ type: 'report', ...texts }),
@@ -54,7 +58,7 @@ export class HostileMoves {
       }),
       send: () => {
         const event = { name: this.#name(), value: this.#name(), eventsMax: this.#prng.below(3) };
-        return { type: 'send', id: fence.id, key: this.#name(), ...event };
+        return { type: 'send', id: fence.id, key: this.#name(), ...event, beforeMs: dueMs };
       },
       book: () => ({ type: 'book' }),
       limit: () => {
@@ -63,6 +67,15 @@ export class HostileMoves {
       },
       pause: () => ({ type: 'pause', isPaused: this.#prng.chance(0.2) }),
       tick: () => ({ type: 'tick', wallMs: this.#time() }),
+      restore: () => {
+        const { replaces, delayMsMax, isStrict, ...fields } = this.#add(fence.id);
+        return {
+          ...{ ...fields, type: 'restore', state: this.#pick(RESTORED_STATES) },
+          ...{ status: this.#name(), awaits: [this.#name()], doneKeepMs: this.#time() },
+          ...{ hasBegun: this.#flag(), hasSteps: this.#flag(), holdsKey: replaces },
+          ...{ losses: this.#prng.below(3), events: this.#prng.below(3) },
+        };
+      },
     };
     const { add, take, requeue, end } = makers;
     return this.#pick(this.#flag() ? Object.values(makers) : [add, add, take, requeue, end])();
@@ -71,18 +84,27 @@ export class HostileMoves {
   read(root: Uint8Array): ReadJobs {
     const statusOnly = this.#prng.chance(0.2);
     const page = { limit: statusOnly ? 0 : this.#prng.below(5), after: this.#name() };
-    const list = this.#pick(['all', ...JOB_LISTS] as const);
-    const ids = [text(this.#pick(IDS))];
-    return { type: 'readJobs', root, ids, statusOnly, list, ...page, descending: this.#flag() };
+    const list = this.#pick(READABLE_LISTS);
+    const id = this.#pick(IDS);
+    const kind = this.#pick(['first', 'pending', 'replaceable', 'unfinished'] as const);
+    const name = kind === 'unfinished' ? text(`${id}/${this.#pick(NAMES)}`) : this.#name();
+    const ids = [statusOnly || this.#flag() ? text(id) : jobReference(kind, name)];
+    const descending = list !== 'inTurn' && this.#flag();
+    return {
+      ...{ type: 'readJobs', root, ids, statusOnly, list, ...page, descending },
+      ...{ isBrief: this.#flag(), group: list === 'waiting' ? this.#name() : text('') },
+      fromMs: list === 'delayed' && !descending ? this.#time() : 0,
+    };
   }
 
-  #add(id: Uint8Array): JobMove {
+  #add(id: Uint8Array): AddJob {
     return {
       ...{ type: 'add', id, key: this.#name(), priority: this.#priority(), dueMs: this.#time() },
       ...{ group: this.#name(), groupConcurrency: this.#prng.below(3) },
       ...{ deduplication: this.#name(), replaces: this.#flag(), isAhead: this.#prng.chance(0.2) },
       ...{ addedMs: this.#time(), delayMsMax: this.#flag() ? null : this.#time() },
       ...{ keepMs: this.#time(), keepHistory: this.#pick(KEEP_HISTORY), body: this.#name() },
+      isStrict: false,
       data: new Uint8Array(this.#pick([0, 5, 512, 513])),
     };
   }

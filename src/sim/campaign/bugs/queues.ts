@@ -22,7 +22,7 @@ function inFile(file: string, ...bugs: [name: string, find: string, put: string]
 const IN_MOVES: readonly Bug[] = [
   ...inFile(
     'kv/queues/add.js',
-    ['the move add replaces a job that has begun', '!last.hasBegun && ', ''],
+    ['the move add replaces a job that has begun', '!job.hasBegun && ', ''],
     [
       'the move add postpones a replaced job without limit',
       'Math.min(move.dueMs, latestMs)',
@@ -45,7 +45,7 @@ const IN_MOVES: readonly Bug[] = [
   ),
   ...inFile(
     'kv/queues/take.js',
-    ['the move take always prefers begun work', '!head.tookAhead', 'true'],
+    ['the move take always prefers begun work', '? !tookAhead', '? true'],
     ['the move take accepts a lease that has ended', '!context.leaseLives(move.lease)', 'false'],
   ),
   ...inFile(

@@ -1,10 +1,12 @@
 import {
   JOB_ENDS,
-  JOB_LISTS,
   type JobMove,
   type JobRecordState,
+  jobReference,
   KEEP_HISTORY,
   READ_JOBS,
+  READABLE_LISTS,
+  RESTORED_STATES,
 } from '../../../../api/index.ts';
 import type { Condition, Step, TxnRequest } from '../../../../client/index.ts';
 import { jobCondition, queueStep } from '../../../../client/internal.ts';
@@ -60,7 +62,7 @@ export class MoveDraws {
       type: 'take',
       lease: this.#stream.pick(STEP_LEASES),
       slots: this.#stream.pick([0, 1, 1, 1, 2, 5]),
-      onlyAhead: this.#stream.chance(0.1),
+      ids: this.#stream.chance(0.2) ? [1, 2].map(() => bytesOf(this.#job('ready').id)) : [],
       offerMs: this.#seldom(this.#duration()),
     }),
     report: () => ({ type: 'report', ...this.#fence('running'), ...this.#texts() }),
@@ -103,6 +105,17 @@ export class MoveDraws {
         name: bytesOf(this.#stream.pick(EVENTS)),
         value: this.#text(),
         eventsMax: this.#stream.below(3),
+        beforeMs: this.#seldom(this.#dueMs()),
+      };
+    },
+    restore: () => {
+      const stream = this.#stream;
+      const { replaces, delayMsMax, isStrict, ...fields } = this.#add();
+      return {
+        ...{ ...fields, type: 'restore', state: stream.pick(RESTORED_STATES) },
+        ...{ status: this.#text(), awaits: [bytesOf('e')], doneKeepMs: this.#duration() },
+        ...{ hasBegun: stream.chance(0.5), hasSteps: stream.chance(0.5), holdsKey: replaces },
+        ...{ losses: stream.below(2), events: stream.below(3) },
       };
     },
     book: () => ({ type: 'book' }),
@@ -159,15 +172,35 @@ export class MoveDraws {
   #read(): Step {
     const stream = this.#stream;
     const statusOnly = stream.chance(0.3);
+    const list = stream.pick(['all', ...READABLE_LISTS] as const);
+    const descending = list !== 'inTurn' && stream.chance(0.3);
+    const idOf = (job: Job): Uint8Array => (statusOnly ? bytesOf(job.id) : this.#nameOf(job));
     return queueStep({
       ...READ_JOBS,
       root: bytesOf(this.#root),
-      ids: Array.from({ length: stream.below(3) }, () => bytesOf(this.#job().id)),
+      ids: Array.from({ length: stream.below(3) }, () => idOf(this.#job())),
       statusOnly,
-      list: stream.pick(['all', 'all', ...JOB_LISTS]),
+      isBrief: stream.chance(0.2),
+      list,
+      group: bytesOf(list === 'waiting' ? stream.pick(GROUPS)[0] : ''),
+      fromMs: list === 'delayed' && !descending ? this.#job('delayed').dueMs : 0,
       limit: statusOnly ? 0 : stream.pick([0, 1, 2, 20, 20]),
-      descending: stream.chance(0.3),
+      descending,
     });
+  }
+
+  /** Its id, or a reference that may lead to it. */
+  #nameOf({ id, key, deduplication }: Job): Uint8Array {
+    const kind = this.#stream.pick([
+      null,
+      null,
+      'first',
+      'pending',
+      'replaceable',
+      'unfinished',
+    ] as const);
+    if (kind === null) return bytesOf(id);
+    return jobReference(kind, bytesOf(kind === 'unfinished' ? `${id}/${key}` : deduplication));
   }
 
   /** Some of these steps change a key that a move changes too, which refuses the transaction. */
@@ -185,8 +218,8 @@ export class MoveDraws {
   }
 
   #condition(): Condition {
-    const { id, revision } = this.#fence();
-    return jobCondition(bytesOf(this.#root), id, revision);
+    const { revision } = this.#fence();
+    return jobCondition(bytesOf(this.#root), this.#nameOf(this.#last), revision);
   }
 
   #add(): ReturnType<Draws['add']> {
@@ -212,6 +245,7 @@ export class MoveDraws {
       isAhead: stream.chance(0.15),
       replaces: stream.chance(0.6),
       delayMsMax: stream.chance(0.3) ? this.#duration() : null,
+      isStrict: stream.chance(0.2),
     };
   }
 

@@ -23,7 +23,6 @@ export interface Job extends Mutable<Stored> {
   hasPlace: boolean;
   /** Its relation to its deduplication key. A failed job is the holder until another follows. */
   claim: 'none' | 'holder' | 'successor';
-  takes: number;
   /** For each stored event, whether it counts towards the limit. */
   events: readonly boolean[];
   /** Log time at which an offer, a lingering handler or a done job ends. */
@@ -77,12 +76,13 @@ export const NO_JOB: Readonly<Job> = {
   hasPlace: false,
   claim: 'none',
   takes: 0,
+  after: '',
   events: [],
   endMs: null,
 };
 
 export function recordOf(job: Job): JobRecord {
-  const { order, since, hasBegun, isAhead, hasPlace, claim, takes, events, endMs, ...stored } = job;
+  const { order, since, hasBegun, isAhead, hasPlace, claim, events, endMs, ...stored } = job;
   return {
     ...stored,
     id: bytesOf(job.id),
@@ -93,6 +93,7 @@ export function recordOf(job: Job): JobRecord {
     body: bytesOf(job.body),
     data: bytesOf(job.data),
     awaits: job.awaits.map(bytesOf),
+    after: bytesOf(job.after),
     steps: [],
     lacksSteps: false,
   };

@@ -9,6 +9,7 @@ import type {
   ReleaseJob,
   ReportJob,
   RequeueJob,
+  RestoreJob,
   SendEvent,
   TakeJobs,
 } from '../../../../api/index.ts';
@@ -22,9 +23,8 @@ import {
   sorted,
   type Texts,
   textsOf,
-  urgencyOf,
 } from './job.ts';
-import { Admission, jobOf, listOf, type Queue } from './queue.ts';
+import { Admission, inTurn, jobOf, listOf, type Queue } from './queue.ts';
 
 type Outcome = JobMoveResult['outcome'];
 type Change = (typeof JOB_CHANGES)[number];
@@ -73,7 +73,7 @@ export class Moves {
       case 'add':
         return this.#add(textsOf(move));
       case 'take':
-        return this.#take(move);
+        return this.#take(textsOf(move));
       case 'report':
         return { outcome: this.#report(textsOf(move)) };
       case 'requeue':
@@ -94,6 +94,8 @@ export class Moves {
         return { outcome: 'ok' };
       case 'tick':
         return this.#tick(move.wallMs);
+      case 'restore':
+        return { outcome: this.#restore(textsOf(move)) };
       default:
         return unreachable(move);
     }
@@ -109,7 +111,7 @@ export class Moves {
     if (last !== undefined && !last.hasBegun && last.state !== 'running') {
       return { outcome: this.#replace(last, add), id: last.id };
     }
-    const { type, replaces, delayMsMax, ...fields } = add;
+    const { type, replaces, delayMsMax, isStrict, ...fields } = add;
     const job = { ...NO_JOB, ...fields, order: ++queue.counter };
     if (job.group === '') job.groupConcurrency = 0;
     if (last !== undefined && isOrdered(job) && last.groupConcurrency > 0) {
@@ -120,6 +122,34 @@ export class Moves {
     this.#admission.admit(job);
     this.#note('pending', job);
     return { outcome: 'ok' };
+  }
+
+  #restore(move: Texts<RestoreJob>): Outcome {
+    const queue = this.#queue;
+    if (jobOf(queue, move.id) !== undefined) return 'exists';
+    const { type, state, events, hasSteps, doneKeepMs, holdsKey, ...fields } = move;
+    const job: Job = { ...NO_JOB, ...fields, order: ++queue.counter };
+    if (job.group === '') job.groupConcurrency = 0;
+    job.isAhead ||= job.hasBegun;
+    const [first, second] = this.#admission.holdersOf(job.deduplication);
+    const isHeld = queue.jobs.some(
+      ({ claim, deduplication }) => claim !== 'none' && deduplication === job.deduplication,
+    );
+    if (holdsKey && job.deduplication !== '') {
+      const mayFollow = second === undefined && !(isOrdered(job) && first?.groupConcurrency);
+      if (state === 'failed' && !isHeld) job.claim = 'holder';
+      if (state === 'pending' && mayFollow) this.#claim(job, first ? 'successor' : 'holder');
+    }
+    if (job.claim === 'none' && state !== 'failed') job.deduplication = '';
+    if (state === 'done') job.endMs = this.#roundedEnd(doneKeepMs);
+    else {
+      job.takes = job.hasBegun || hasSteps ? 1 : 0;
+      job.events = Array.from({ length: events }, () => true);
+    }
+    queue.jobs.push(job);
+    if (state === 'pending') this.#admission.admit(job);
+    else this.#admission.enter(Object.assign(job, { dueMs: 0, awaits: [] }), state);
+    return 'ok';
   }
 
   #claim(job: Job, claim: Job['claim']): void {
@@ -145,10 +175,11 @@ export class Moves {
     return 'replaced';
   }
 
-  #send({ id, key, name, value, eventsMax }: Texts<SendEvent>): Outcome {
+  #send({ id, key, name, value, eventsMax, beforeMs }: Texts<SendEvent>): Outcome {
     const job = jobOf(this.#queue, id);
     if (job === undefined || (key !== '' && key !== job.key)) return 'unknown';
     if (job.state === 'done') return 'done';
+    if (beforeMs > 0 && !(job.awaits.includes(name) && job.dueMs > beforeMs)) return 'stale';
     if (value !== '') {
       const event = `${id}/${job.key}.events/${name}`;
       if (this.events.has(event) || this.#around.hasStep(event)) return 'duplicate';
@@ -162,7 +193,7 @@ export class Moves {
 
   // ── workers ──────────────────────────────────────────────────────────────────────────────────
 
-  #take({ lease, slots, onlyAhead, offerMs }: TakeJobs): Moved {
+  #take({ lease, slots, ids, offerMs }: Texts<TakeJobs>): Moved {
     const queue = this.#queue;
     const isLost = !this.#around.leaseLives(lease) || queue.workers.get(lease) === 'lost';
     if (isLost) return { outcome: 'leaseEnded' };
@@ -170,13 +201,11 @@ export class Moves {
     if (this.#isLimited()) return this.#rateRefusal() ?? { outcome: 'limited' };
     const jobs: Job[] = [];
     while (jobs.length < slots && !this.#isLimited()) {
-      const ahead = listOf(queue, 'ahead').slice(0, 1);
-      const fresh = onlyAhead ? [] : listOf(queue, 'ready').slice(0, 1);
-      const fronts = queue.lastLane === 'ahead' ? [...fresh, ...ahead] : [...ahead, ...fresh];
-      const [job] = sorted(fronts, urgencyOf);
+      const wanted = ids.length === 0 ? inTurn(queue) : ids.map((id) => jobOf(queue, id));
+      const job = wanted.find((one) => one?.state === 'ready');
       if (job === undefined) break;
       this.#countStart();
-      queue.lastLane = job.isAhead ? 'ahead' : 'ready';
+      if (ids.length === 0) queue.lastLane = job.isAhead ? 'ahead' : 'ready';
       queue.workers.set(lease, 'alive');
       job.lease = lease;
       job.takes++;

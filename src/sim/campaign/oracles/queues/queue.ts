@@ -63,6 +63,35 @@ export function listOf({ jobs }: Queue, list: JobList | 'all'): Job[] {
   return sorted(found, ...RANKS[list], ({ order }) => order);
 }
 
+/** The ready jobs as takes give them. */
+export function inTurn(queue: Queue): Job[] {
+  const lanes = { ahead: listOf(queue, 'ahead'), ready: listOf(queue, 'ready') };
+  const jobs: Job[] = [];
+  for (let last = queue.lastLane; ;) {
+    const fronts = [lanes[last === 'ahead' ? 'ready' : 'ahead'][0], lanes[last][0]];
+    const [job] = sorted(
+      fronts.filter((one) => one !== undefined),
+      urgencyOf,
+    );
+    if (job === undefined) return jobs;
+    last = job.isAhead ? 'ahead' : 'ready';
+    lanes[last].shift();
+    jobs.push(job);
+  }
+}
+
+/** The job of an id or of a reference. */
+export function jobNamed(queue: Queue, name: string): Job | undefined {
+  const rest = name.slice(1);
+  const last = new Admission(queue, 0).holdersOf(rest).at(-1);
+  if (name[0] === '\xfb')
+    return queue.jobs.find((job) => job.deduplication === rest && job.claim === 'holder');
+  if (name[0] === '\xfc') return last;
+  if (name[0] === '\xfd') return last?.hasBegun || last?.state === 'running' ? undefined : last;
+  if (name[0] !== '\xfe') return jobOf(queue, name);
+  return queue.jobs.find(({ id, key, state }) => `${id}/${key}` === rest && state !== 'done');
+}
+
 /** Decides whether a pending job is ready, waiting or delayed, during one command. */
 export class Admission {
   readonly #queue: Queue;

@@ -14,7 +14,7 @@ import { assert, ByteWriter, bytesKey } from '../../../../lib/index.ts';
 import type { ReplayChange, ReplayKeys } from '../replay-keys.ts';
 import { bytesOf, type Job, NO_JOB, recordOf, stepsOf } from './job.ts';
 import { Moves } from './moves.ts';
-import { copyOf, jobOf, listOf, newQueue, type Queue } from './queue.ts';
+import { Admission, copyOf, inTurn, jobNamed, listOf, newQueue, type Queue } from './queue.ts';
 
 /*
  * The model of the queue's steps, by the rules of docs/internals/QUEUE-MOVES.md. It takes only
@@ -30,11 +30,12 @@ const OUTCOMES: Record<JobMove['type'], readonly JobMoveResult['outcome'][]> = {
   requeue: ['stale', 'outdated'],
   end: ['stale'],
   release: ['stale'],
-  send: ['duplicate', 'done', 'unknown', 'tooMany'],
+  send: ['duplicate', 'done', 'unknown', 'stale', 'tooMany'],
   book: ['limited'],
   limit: [],
   pause: ['stale'],
   tick: [],
+  restore: ['exists'],
 };
 
 /** The names under which the model counts each move with each of its outcomes. */
@@ -64,6 +65,7 @@ export class ReplayQueues {
   readonly #parts: QueueParts;
   readonly #queues = new Map<string, Queue>();
   readonly #open = new Map<string, Open>();
+  #isRefused = false;
 
   constructor(parts: QueueParts) {
     this.#parts = parts;
@@ -76,7 +78,7 @@ export class ReplayQueues {
 
   /** The job's revision before the current command; 0 if there is no such job. */
   revisionOf(root: Uint8Array, id: Uint8Array): number {
-    return this.jobsOf(bytesKey(root)).find((job) => job.id === bytesKey(id))?.revision ?? 0;
+    return jobNamed(this.#queues.get(bytesKey(root)) ?? newQueue(), bytesKey(id))?.revision ?? 0;
   }
 
   endLease(lease: bigint): void {
@@ -95,20 +97,30 @@ export class ReplayQueues {
     const results = step.moves.map((move) => {
       const { outcome, id = '', waitMs = 0, jobs = [] } = moves.run(move);
       this.#parts.count(`move: ${move.type} ${outcome}`);
+      if (move.type === 'add' && move.isStrict && outcome === 'otherGroup') this.#isRefused = true;
       return { outcome, id: bytesOf(id), waitMs, jobs: jobs.map(withSteps) };
     });
     return { type: 'jobs', revision: this.#parts.keys.visibleRevision, results };
   }
 
-  read({ root, ids, statusOnly, list, limit, after, descending }: ReadJobs): ReadJobsResult {
+  read(step: ReadJobs): ReadJobsResult {
+    const { root, ids, statusOnly, isBrief, list, limit, after, descending, fromMs } = step;
     assert(after.length === 0, 'the model has no cursors');
     const { queue } = this.#opened(bytesKey(root));
-    const listed = limit === 0 ? [] : listOf(queue, list);
+    const group = bytesKey(step.group);
+    const jobsIn = (name: ReadJobs['list']): Job[] =>
+      (name === 'inTurn' ? inTurn(queue) : listOf(queue, name)).filter(
+        (job) => name !== 'waiting' || group === '' || job.group === group,
+      );
+    const listed = jobsIn(list).filter(({ dueMs }) => limit > 0 && (dueMs || Infinity) >= fromMs);
     if (descending) listed.reverse();
-    const named = ids.flatMap((id) => jobOf(queue, bytesKey(id)) ?? []);
+    const named = ids.flatMap((id) => jobNamed(queue, bytesKey(id)) ?? []);
     const shown = [...named, ...listed.slice(0, limit)].map((job) => {
-      const { id, state, revision, status } = job;
-      return statusOnly ? { ...NO_JOB, id, state, revision, status } : job;
+      const { id, key, state, revision, status, claim, deduplication } = job;
+      const [first] = claim === 'successor' ? new Admission(queue, 0).holdersOf(deduplication) : [];
+      const whole = { ...job, after: first?.id ?? '' };
+      const seen = statusOnly ? { ...NO_JOB, id, key, state, revision, status } : whole;
+      return isBrief ? { ...seen, status: '', body: '', data: '' } : seen;
     });
     const { isPaused, limits } = statusOnly ? newQueue() : queue;
     return {
@@ -116,7 +128,7 @@ export class ReplayQueues {
       revision: this.#parts.keys.visibleRevision,
       jobs: shown.map(recordOf),
       next: bytesOf(listed.length > limit ? 'more' : ''),
-      counts: statusOnly ? [] : JOB_LISTS.map((name) => listOf(queue, name).length),
+      counts: statusOnly ? [] : JOB_LISTS.map((name) => jobsIn(name).length),
       isPaused,
       ...limits,
     };
@@ -124,10 +136,11 @@ export class ReplayQueues {
 
   /**
    * Ends the command, and changes the ordinary keys of its queues. False if another step has
-   * changed one of them. The caller must then roll back.
+   * changed one of them, or a strict add has failed. The caller must then roll back.
    */
   close(): boolean {
     const { keys } = this.#parts;
+    if (this.#isRefused) return false;
     for (const [root, { moves }] of this.#open) {
       const doomed = [...moves.dropped].flatMap((id) => this.#stepsOfJob(root, id));
       if (doomed.some(({ revision }) => revision > keys.revision)) return false;
@@ -154,6 +167,7 @@ export class ReplayQueues {
 
   /** Discards the changes of the current command. */
   rollBack(): void {
+    this.#isRefused = false;
     this.#open.clear();
   }
 

@@ -1,0 +1,92 @@
+import { bytesKey } from '../../lib/index.ts';
+
+/*
+ * Up to 0.9.0, a queue kept its jobs in ordinary keys. Those releases know no feature level, so a
+ * member tells their programs by these *old keys*. docs/internals/QUEUE-MOVES.md, "The seal".
+ *
+ * The state machine applies these rules, so a change needs a level.
+ */
+
+const JOB = /^\{"v":\d+,"id":/;
+
+/** The start of the values below each folder of a root. A name without a slash is one key. */
+export const OLD_FOLDERS: Readonly<Record<string, RegExp>> = {
+  'busy/': /^\{"v":\d+\}$/,
+  'control/offset': /^\{"v":\d+,"offset":/,
+  'control/paused': /^\{"v":\d+,"pausedMs":/,
+  'control/rate': /^\{"v":\d+,"takes":/,
+  'control/stopping/': /^\{"v":\d+,"group":/,
+  'control/unique/': /^\{"v":\d+,"jobId":/,
+  'failed/': JOB,
+  'id/': /^\{"v":\d+,"state":/,
+  'later-notice/': /^\{"v":\d+,"sentMs":/,
+  'later/': JOB,
+  'line/': JOB,
+  'ready/': JOB,
+  'taken/': JOB,
+  'worker/': /^\{"v":\d+,"holder":/,
+};
+
+/** A copy of a queue has its jobs in this folder, until they are converted. */
+export const CARRIED_FOLDER = 'control/carried/';
+
+/**
+ * No key has this name. A transaction with a condition on it, below any root, is the converter's
+ * or an import's. It may use old keys, and its moves seal their namespace.
+ */
+export const CONVERTER_KEY = 'control/converter';
+
+/** The messages of the refusals. Each code is INVALID_ARGUMENT. */
+export const SEAL_REFUSALS = {
+  sealed:
+    'the queues of this namespace have the format of quorate 0.10.0: upgrade this program to it',
+  unconverted: 'the queue has keys that are not converted yet',
+  oldWorker: 'a worker of quorate 0.9.0 or older still runs in this namespace',
+  lowLevel: "the cluster's feature level is below 8",
+} as const;
+
+const VALUE_HEAD_BYTES = 40;
+const STEM = Uint8Array.from('queue/', (letter) => letter.charCodeAt(0));
+const PLACE = new RegExp(
+  `queue/(?=([^/]+/)(${[...Object.keys(OLD_FOLDERS), CARRIED_FOLDER, CONVERTER_KEY]
+    .map((folder) => (folder.endsWith('/') ? folder : `${folder}$`))
+    .join('|')}))`,
+  'g',
+);
+const NOWHERE: readonly QueuePlace[] = [];
+
+/** The parts of a key, as text with one character for each byte. */
+export interface QueuePlace {
+  /** The namespace with `queue/`. */
+  readonly queues: string;
+  readonly root: string;
+  readonly folder: string;
+  readonly rest: string;
+}
+
+/** The folders above in which a key lies. Any text is a namespace, so there can be several. */
+export function placesOf(key: Uint8Array): readonly QueuePlace[] {
+  if (!hasStem(key)) return NOWHERE;
+  const text = bytesKey(key);
+  return Array.from(text.matchAll(PLACE), ({ index, 1: name = '', 2: folder = '' }) => {
+    const queues = text.slice(0, index + STEM.length);
+    const root = queues + name;
+    return { queues, root, folder, rest: text.slice(root.length + folder.length) };
+  }).slice(0, 4);
+}
+
+/** Each put and read asks, so it makes no string. */
+function hasStem(key: Uint8Array): boolean {
+  for (let at = 0, last = key.length - STEM.length; at < last; at++) {
+    if (key[at] !== STEM[0]) continue;
+    let same = 1;
+    while (same < STEM.length && key[at + same] === STEM[same]) same++;
+    if (same === STEM.length) return true;
+  }
+  return false;
+}
+
+/** False for an application's own value, and for the journal. */
+export function isOldValue(folder: string, value: Uint8Array): boolean {
+  return OLD_FOLDERS[folder]?.test(bytesKey(value.subarray(0, VALUE_HEAD_BYTES))) === true;
+}

@@ -1,0 +1,23 @@
+/**
+ * A *reference* stands in place of an id in a read, and in the condition `job`.
+ *
+ * - `first`, with a deduplication key: the job that has it, also a failed one.
+ * - `pending`, with such a key: the job that an `add` would meet.
+ * - `replaceable`: the same job, if an `add` with `replaces` would replace it.
+ * - `unfinished`, with `ID/KEY`: the job with that id and key, unless it is done.
+ */
+const KINDS = ['first', 'pending', 'replaceable', 'unfinished'] as const;
+/** No text in UTF-8 has this byte or a higher one. */
+export const FIRST_REFERENCE_BYTE = 251;
+
+export type JobReferenceKind = (typeof KINDS)[number];
+
+export function jobReference(kind: JobReferenceKind, name: Uint8Array): Uint8Array {
+  return Uint8Array.from([FIRST_REFERENCE_BYTE + KINDS.indexOf(kind), ...name]);
+}
+
+/** Undefined for an id. The name follows the first byte. */
+export function referenceKindOf(id: Uint8Array): JobReferenceKind | undefined {
+  const first = id[0] ?? 0;
+  return first < FIRST_REFERENCE_BYTE ? undefined : KINDS[first - FIRST_REFERENCE_BYTE];
+}
