@@ -42,6 +42,7 @@ function Overview(props: { namespace: Base64; all: All }): VNode {
     [...value.rows.filter(isTroubled), ...value.rows.filter((row) => !isTroubled(row))].filter(
       ({ name }) => name.toLowerCase().includes(part.toLowerCase()),
     );
+  const where = key === '' ? '' : 'in this namespace ';
   const onPrefix = (prefix: Base64): void => location.replace(addressOf({ key: prefix }));
   return (
     <Card
@@ -61,6 +62,9 @@ function Overview(props: { namespace: Base64; all: All }): VNode {
       }
     >
       <Alert text={error} />
+      {value?.unconverted.map(({ prefix, text }) => (
+        <Alert key={prefix + text} text={prefix === '' ? text : `In ${prefix}: ${text}`} />
+      ))}
       <Table
         label="Queues"
         columns={columnsOf(value?.rows ?? [], key)}
@@ -69,7 +73,7 @@ function Overview(props: { namespace: Base64; all: All }): VNode {
         empty={
           value?.rows.length
             ? `No queue has "${part}" in its name.`
-            : `No queue ${key === '' ? '' : 'in this namespace '}has jobs or workers.`
+            : `No ${value?.unconverted.length ? 'converted ' : ''}queue ${where}has jobs or workers.`
         }
       />
       {!showsAll && rows && rows.length > SHOWN_QUEUES && (

@@ -129,6 +129,7 @@ export {
   stepsOf,
   within,
 } from './operations.ts';
+export { afterFailedJob, afterGroup, afterPriority } from './queues/cursors.ts';
 export { MOVES, READ_JOBS } from './queues/defaults.ts';
 export {
   checkpointsOf,

@@ -84,6 +84,8 @@ type ClearedStates = {
 export interface Queues {
   /** `key` is the queue's namespace. */
   readonly rows: readonly (QueueRow & { readonly key: Base64 })[];
+  /** Queues without figures. Each `text` names the queue, and the step that converts it. */
+  readonly unconverted: readonly { readonly prefix: string; readonly text: string }[];
   readonly hasMore: boolean;
 }
 

@@ -34,6 +34,7 @@ export function troubledJobs({ present }: Examination): readonly Problem[] {
   const total = (values: number[]): number => values.reduce((sum, value) => sum + value, 0);
   const failed = total(valuesOf('jobs', 'failed'));
   const unserved = total(valuesOf('jobs_without_worker'));
+  const unconverted = total(valuesOf('unconverted'));
   const ifLong = (name: string, said: string): string[] => {
     const seconds = Math.max(0, ...valuesOf(name));
     return seconds > SLOW_SECONDS ? [`${said} ${Math.floor(seconds / 60)} minutes.`] : [];
@@ -42,6 +43,9 @@ export function troubledJobs({ present }: Examination): readonly Problem[] {
     ...(failed + unserved === 0
       ? []
       : [`Queues have ${counted(failed, 'failed job')}, and ${unserved} without a worker.`]),
+    ...(unconverted === 0
+      ? []
+      : [`The jobs of ${counted(unconverted, 'queue')} are not converted to this release yet.`]),
     ...ifLong('oldest_waiting_seconds', 'A job has waited for'),
     ...ifLong('schedule_overdue_seconds', 'A schedule is overdue by'),
     ...ifLong('blocking_run_seconds', 'Jobs wait behind a job that has run for'),

@@ -8,7 +8,6 @@
 export { NAME } from '../work/index.ts';
 export {
   cancelJob,
-  discardAllJobs,
   discardJob,
   type RescheduleOptions,
   type RetryOptions,
@@ -27,6 +26,7 @@ export {
   type ClearedState,
   type ClearOptions,
   clearJobs,
+  discardAllJobs,
 } from './actions/clear.ts';
 export { explainLeft } from './actions/retry-plan.ts';
 export {
@@ -47,11 +47,10 @@ export {
   type ListOptions,
   listJobs,
 } from './admin/listing.ts';
-export { isNewestCursor } from './admin/newest.ts';
+export { isNewestCursor } from './admin/pages.ts';
 export { type ParentProgress, progressText, withProgress } from './admin/parent-progress.ts';
 export { ifStamped, previewRevision, stampJob, unchangedSince } from './admin/previews.ts';
 export {
-  countDone,
   NOT_SENT,
   type QueueReport,
   type RunReport,
@@ -68,7 +67,8 @@ export {
   type WatchJobsOptions,
   watchJobs,
 } from './follow.ts';
-export { failureOf, type JobStatus, jobOf, Keys, orderOf, statusFor } from './format/index.ts';
+export { type JobStatus, Keys } from './format/index.ts';
+export { explainUnconverted, isUnconverted } from './migration/index.ts';
 export {
   type JobId,
   type JobTypes,
@@ -77,18 +77,15 @@ export {
   type NamedQueue,
   namedQueue,
 } from './named-queue.ts';
-export type { Deduplication } from './producer/deduplication.ts';
-export type { AddOptions, JobOptions } from './producer/options.ts';
-export { orderAddsAfter, revisionInOrder } from './producer/order-offset.ts';
+export type { AddOptions, Deduplication, JobOptions } from './producer/options.ts';
 export type { AddOutcome } from './producer/producer.ts';
 export type { Schedule, ScheduleSpec, SchedulesOptions } from './producer/schedules.ts';
 export { type SendOptions, type SendOutcome, sendEvent } from './producer/send.ts';
 export { type Queue, type QueueOptions, queue } from './queue.ts';
-export { Access, findJob, JOB_STATES, type JobState, type QueueStore } from './records/lookup.ts';
+export { Access, JOB_STATES, type JobState, type QueueStore } from './records/access.ts';
 export { changeSettings, readSettings, SETTING_NAMES } from './records/settings.ts';
 export { StepError } from './records/step-error.ts';
 export type { TimelineEntry } from './records/timeline.ts';
-export { markOf } from './records/writes.ts';
 export type {
   ChildData,
   ChildOptions,
@@ -111,5 +108,3 @@ export { type FanOutOptions, type FanOutResult, fanOut } from './run/fan-out.ts'
 export { type RaceBranch, type RaceOptions, type RaceResult, race } from './run/race.ts';
 export { workflow } from './run/workflow.ts';
 export { type Group, type LinedJob, searchLinesWith } from './steps/deadlock-search.ts';
-export { addToFamily, classify, type Family, groupRepair } from './transitions/groups.ts';
-export { restore } from './transitions/moves.ts';

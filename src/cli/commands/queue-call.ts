@@ -1,7 +1,15 @@
 import type { Command } from 'commander';
 import { KvError } from '../../api/index.ts';
 import type { Clerk } from '../../client/index.ts';
-import { Keys, type Queue, queue, queueNames } from '../../jobs/index.ts';
+import {
+  Access,
+  explainUnconverted,
+  isUnconverted,
+  Keys,
+  type Queue,
+  queue,
+  queueNames,
+} from '../../jobs/index.ts';
 import { suggest } from '../../lib/index.ts';
 import { type CallOptions, type ClientFlags, clientCommand, read } from '../client-command.ts';
 import { word } from '../data/job-text.ts';
@@ -38,8 +46,21 @@ export function inQueue<T>(
 ): Promise<T> {
   return inNamespace(flags, host, async (clerk, calls) => {
     const jobs = queue(clerk, name);
+    await refuseUnconverted(clerk, name, calls);
     noteDoubt(host, await doubtAbout(clerk, name, calls));
     return await run(jobs, calls, clerk);
+  });
+}
+
+/** A conversion locks out older programs, so the command must not start it. */
+export async function refuseUnconverted(
+  clerk: Clerk,
+  name: string,
+  calls: CallOptions,
+): Promise<void> {
+  const keys = new Keys(name);
+  await new Access(clerk, keys, calls).look().catch((error: unknown) => {
+    throw isUnconverted(error) ? explainUnconverted(keys, error) : error;
   });
 }
 

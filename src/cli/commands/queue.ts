@@ -4,11 +4,12 @@ import { sleepOrThrow, systemClock } from '../../io/index.ts';
 import {
   CLEARED_STATES,
   cancelWithChildren,
-  countDone,
   discardAllJobs,
+  explainUnconverted,
   type FailedJob,
   failedJobs,
   groupFailures,
+  isUnconverted,
   JOB_STATES,
   Keys,
   type ListedJob,
@@ -56,6 +57,7 @@ import {
   noteDoubt,
   type QueueFlags,
   queueCommand,
+  refuseUnconverted,
 } from './queue-call.ts';
 import { clearQueue } from './queue-clear.ts';
 import { settingsCommand } from './queue-settings.ts';
@@ -137,6 +139,7 @@ async function listQueues(names: string[], flags: Flags, host: Host): Promise<vo
   if (seconds !== null && seconds > TREND_SECONDS_MAX)
     throw usageError(`--trend: at most ${TREND_SECONDS_MAX} seconds`);
   const unknown = new Set<string>();
+  const unconverted: string[] = [];
   const queues = await inNamespace(flags, host, async (clerk, calls) => {
     const rows: ListedQueue[] = [];
     for (const name of names) {
@@ -147,13 +150,22 @@ async function listQueues(names: string[], flags: Flags, host: Host): Promise<vo
       if (doubt !== null) unknown.add(name);
     }
     for await (const name of names.length > 0 ? names : queueNames(firstKeyOf(clerk, calls))) {
-      rows.push({ name, ...(await reportOn(clerk, new Keys(name), calls)) });
+      const keys = new Keys(name);
+      try {
+        rows.push({ name, ...(await reportOn(clerk, keys, calls)) });
+      } catch (error) {
+        if (!isUnconverted(error)) throw error;
+        noteDoubt(host, explainUnconverted(keys, error).message);
+        unconverted.push(name);
+      }
     }
     return seconds === null ? rows : await withTrends(rows, seconds, { clerk, calls, host });
   });
   const none = 'No queues. For those in a namespace, give --namespace PREFIX.\n';
-  const text = queues.length === 0 ? none : queuesText(queues, host, unknown);
-  await print(flags, host, { text, value: { queues: queues.map(snakeCased) } });
+  const isEmpty = queues.length + unconverted.length === 0;
+  const text = isEmpty ? none : queuesText(queues, host, unknown, unconverted);
+  const rest = unconverted.length > 0 && { unconverted };
+  await print(flags, host, { text, value: { queues: queues.map(snakeCased), ...rest } });
 }
 
 function schedulesCommand(host: Host): Command {
@@ -195,8 +207,8 @@ async function withTrends(
   for (const { name, backlog } of earlier) {
     const keys = new Keys(name);
     const report = await reportOn(clerk, keys, calls);
-    const done = await countDone(clerk, keys, report, calls);
-    rows.push({ name, ...report, trend: { seconds, change: report.backlog - backlog, done } });
+    const trend = { seconds, change: report.backlog - backlog, done: report.done };
+    rows.push({ name, ...report, trend });
   }
   return rows;
 }
@@ -267,7 +279,7 @@ function failedCommand(host: Host): Command {
       const jobs: FailedJob[] = [];
       const more = await inQueue({ name, flags, host }, async (_jobs, calls, clerk) => {
         const keys = new Keys(name);
-        const store = withError(clerk, keys, flags.error ?? null);
+        const store = withError(clerk, flags.error ?? null);
         const options = { ...calls, limit: Math.min(limit + 1, Number.MAX_SAFE_INTEGER) };
         for await (const job of failedJobs(store, keys, options)) jobs.push(job);
         return jobs.splice(limit).length > 0;
@@ -391,7 +403,7 @@ function changeCommand(host: Host, verb: keyof typeof CHANGES): Command {
     const outcome = await inQueue({ name, flags, host }, async (jobs, calls, clerk) => {
       const [keys, options] = [new Keys(name), { ...calls, ...choice }];
       if (all && flags.all)
-        return await all(withError(clerk, keys, flags.error ?? null), keys, options).catch(inDoubt);
+        return await all(withError(clerk, flags.error ?? null), keys, options).catch(inDoubt);
       const chosen = new Set(ids);
       if (flags.children) return await cancelParents({ clerk, keys, calls }, chosen, missing);
       for (const id of chosen) {
@@ -474,6 +486,7 @@ function pauseCommand(host: Host): Command {
     .action(async (name: string, flags: Flags) => {
       const changed = await inNamespace(flags, host, async (clerk, calls) => {
         const jobs = queue(clerk, name);
+        await refuseUnconverted(clerk, name, calls);
         // A misspelt name would leave the real queue running.
         const doubt = flags.force ? null : await doubtAbout(clerk, name, calls);
         if (doubt !== null) throw new CliError(EXIT.failed, `${doubt}; --force pauses it anyway`);

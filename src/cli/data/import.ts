@@ -19,14 +19,7 @@ import { type Chunks, Fault, type Row } from '../formats/row.ts';
 import type { Host } from '../host.ts';
 import { currentEntries } from './current.ts';
 import { type Input, openInput } from './input.ts';
-import {
-  checkRecipeRows,
-  keepPlaces,
-  type RecipeFlags,
-  recipesOption,
-  rowsOf,
-  withoutOffsets,
-} from './recipe-rows.ts';
+import { checkRecipeRows, type RecipeFlags, recipesOption, rowsOf } from './recipe-rows.ts';
 import { Report, unfinishedCode } from './report.ts';
 import { briefKey, counted, safeJson } from './shown.ts';
 
@@ -88,10 +81,7 @@ async function importFrom(file: string, given: string | null, flags: ImportFlags
     const notes = new Set<string>();
     const reader = await readerOf(input, { file, given, flags, warn: (said) => notes.add(said) });
     let hasRecipes = false;
-    const rows = (onProgress?: (doneBytes: number) => void) => {
-      const all = reader(input.chunks(onProgress));
-      return hasRecipes ? withoutOffsets(all) : all;
-    };
+    const rows = (onProgress?: (doneBytes: number) => void) => reader(input.chunks(onProgress));
     const samples = await checkRows(rows, (row) => {
       hasRecipes ||= recipeOf(row) !== null;
     });
@@ -104,8 +94,6 @@ async function importFrom(file: string, given: string | null, flags: ImportFlags
         host.err(`note: all jobs in ${safeJson(root)} will run, even if they ran after the export`);
       }
       if (!isDryRun) for (const row of samples) await tryWithoutEffect(job, row);
-      if (!isDryRun && hasRecipes && flags.recipes !== 'skip')
-        await keepPlaces(clerk, rows(), calls);
       const all = rows((doneBytes) => progress?.update(doneBytes, input.bytes));
       const outcome = await importRows(job, flags.recipes === 'skip' ? rowsOf('others', all) : all);
       progress?.stop();

@@ -31,6 +31,7 @@ export function queuesText(
   queues: readonly ListedQueue[],
   { isTerminal }: { readonly isTerminal: boolean },
   namesWithoutKeys: ReadonlySet<string>,
+  unconverted: readonly string[] = [],
 ): string {
   const rows = queues.map((row) => [
     word(row.name),
@@ -38,6 +39,8 @@ export function queuesText(
     row.oldestMs === null ? '-' : ageText(row.oldestMs),
     namesWithoutKeys.has(row.name) ? 'empty' : conditionOf(row),
   ]);
+  for (const name of unconverted)
+    rows.push([word(name), ...COUNTS.map(() => '-'), '-', 'not converted']);
   const runs = queues.flatMap(({ name, longestRun, blockingRun }) =>
     [longestRun, blockingRun?.id === longestRun?.id ? null : blockingRun].flatMap((run) =>
       run === null ? [] : [[word(name), ...cellsOfRun(run)]],

@@ -1,6 +1,6 @@
 import { Option } from 'commander';
 import type { Clerk } from '../../client/index.ts';
-import { Access, Keys, orderAddsAfter, revisionInOrder } from '../../jobs/index.ts';
+import { Access, Keys } from '../../jobs/index.ts';
 import { equalBytes } from '../../lib/index.ts';
 import { batchesOf, recipeOf } from '../../undo/index.ts';
 import type { CallOptions } from '../client-command.ts';
@@ -36,31 +36,6 @@ function textOf(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString();
 }
 
-/** A queue's offset belongs to the revisions of its cluster. `keepPlaces` stores the right one. */
-export async function* withoutOffsets(rows: AsyncIterable<Row>): AsyncGenerator<Row> {
-  for await (const row of rows) {
-    const offset = queueOf(row)?.offset;
-    if (offset === undefined || offset !== textOf(row.key)) yield row;
-  }
-}
-
-/** Call it before the rows are written, so that later jobs cannot pass those of the file. */
-export async function keepPlaces(
-  clerk: Clerk,
-  rows: AsyncIterable<Row>,
-  calls: CallOptions,
-): Promise<void> {
-  const queues = new Map<string, { keys: Keys; last: number }>();
-  for await (const row of rows) {
-    const keys = queueOf(row);
-    if (keys === null) continue;
-    const own = revisionInOrder(keys, { key: textOf(row.key), value: textOf(row.value) });
-    if (own > (queues.get(keys.root)?.last ?? 0)) queues.set(keys.root, { keys, last: own });
-  }
-  for (const { keys, last } of queues.values())
-    await orderAddsAfter(new Access(clerk, keys, calls), last);
-}
-
 /**
  * A file may fill an unused queue, also in several attempts. It must not mix with its other
  * keys, or replace a recipe's newer record. Returns the roots of the queues that it fills.
@@ -91,8 +66,8 @@ export async function checkRecipeRows(
   }
   for (const [prefix, keys] of filled) {
     const queue = new Access(clerk, keys, calls);
-    // An unused queue may have these two keys.
-    const lasting = (await queue.count(keys.settings)) + (await queue.count(keys.offset));
+    // An unused queue may have this key.
+    const lasting = await queue.count(keys.settings);
     if ((await queue.count({ prefix })) === lasting + (equalKeys.get(prefix) ?? 0)) continue;
     throw refusal(`the queue in ${JSON.stringify(prefix)} has workers or other jobs`);
   }

@@ -1,69 +1,58 @@
-import { KvError } from '../../api/index.ts';
+import { type EndJob, jobReference, KvError } from '../../api/index.ts';
 import type { CallOptions, Condition, Entry, Step } from '../../client/index.ts';
-import { failPreparation } from '../../client/internal.ts';
-import { hasCode } from '../../work/index.ts';
+import { failPreparation, jobCondition } from '../../client/internal.ts';
+import { EMPTY_BYTES, equalBytes } from '../../lib/index.ts';
 import {
+  bodyOf,
   callOf,
+  dataOf,
   encode,
   endOf,
-  failureOf,
   GUARDS,
   guardName,
-  ifReadable,
+  isFailed,
+  isPending,
   type Keys,
   type Located,
-  orderOf,
-  pointedIdOf,
+  orderedGroupOf,
   type QueueSettings,
   runsOf,
   SECTIONS,
   STORED_NAMES_MAX,
   type StoredFailure,
+  type StoredJob,
   statusOf,
   storedWorkerOf,
-  WORKER_NAME_ENDS,
+  workerNameOf,
 } from '../format/index.ts';
-import { LARGE_JOBS_MAX, MOVED_JOBS_MAX } from '../records/batches.ts';
-import { orderedGroupOf } from '../records/lanes.ts';
-import {
-  Access,
-  type Found,
-  findJob,
-  type QueueStore,
-  stateOf,
-  workerOf,
-} from '../records/lookup.ts';
+import { Access, type Found, type QueueStore } from '../records/access.ts';
+import { QUEUE_LIMITS } from '../records/limits.ts';
 import { tellParent } from '../records/parents.ts';
 import { chosenKeepMs, keepsHistory, readSettings } from '../records/settings.ts';
-import { type JobRows, losersOf, readHistory, readRows } from '../records/timeline.ts';
 import {
-  dueAfter,
-  excludesOthers,
-  fenceOf,
-  forget,
-  freeKey,
-  markStopping,
-  noticeOf,
-  RETRIES_MAX,
-  unmark,
-  useReserve,
-} from '../records/writes.ts';
+  type JobPlace,
+  type JobRows,
+  losersOf,
+  readHistory,
+  readRows,
+} from '../records/timeline.ts';
 import {
   afterRun,
   along,
-  cancel,
-  cancelLost,
-  changePriority,
+  dueAfter,
+  ending,
+  fenced,
+  fenceOf,
   type Move,
-  remove,
-  reschedule,
-  retry,
-  suspend,
-} from '../transitions/moves.ts';
-import { waitReasonOf } from '../transitions/wait-reason.ts';
+  movesOn,
+  RETRIES_MAX,
+  requeue,
+  unmark,
+  withoutWaits,
+} from '../records/writes.ts';
 import { findCleanUp, nameRights, riskOfCleanUp } from './clean-up.ts';
-import { readIdleMark } from './idle-jobs.ts';
-import { changePages, countChanges } from './pages.ts';
+import { readIdleMark, unchanged } from './idle-jobs.ts';
+import { changePages, commitMoves, countChanges, PARALLEL_CHANGES_MAX } from './pages.ts';
 import { type LeftJobs, noLeftJobs, type RetryChoice, RetryPlan } from './retry-plan.ts';
 
 /* Changes by an operator. The recipe, the command and the dashboard share this code. */
@@ -71,7 +60,10 @@ import { type LeftJobs, noLeftJobs, type RetryChoice, RetryPlan } from './retry-
 /** `retryAll` keeps the order of so many jobs in groups. */
 const SORTED_RETRIES_MAX = 100_000;
 
-/** See `Queue.cancel`. Deleting the job's key breaks the fence of its worker. */
+/** One command reopens so many steps, because the errors in their rows can be large. */
+const REOPENED_STEPS_MAX = 5;
+
+/** See `Queue.cancel`. The job's end breaks the fence of its worker. */
 export async function cancelJob(
   store: QueueStore,
   keys: Keys,
@@ -80,57 +72,47 @@ export async function cancelJob(
 ): Promise<boolean> {
   const queue = new Access(store, keys, calls);
   const settings = await readSettings(queue);
-  const moveFor = async ({ place, claim }: Found): Promise<Move> =>
-    place === null ? cancelLost(keys, id, claim) : await planCancel(queue, place, settings);
-  return await changePending(queue, id, moveFor, settings);
+  return await changePending(queue, id, async (place, retries) => {
+    const { move, steps } = await planCancel(queue, place, settings);
+    // A kept timeline must have each committed step, but fast steps must not prevent a cancel.
+    const isExact = keepsHistory(place.job, settings) && retries < RETRIES_MAX / 10;
+    const key = { prefix: keys.checkpointsOf(id, null) };
+    const stepsStay = { key, is: 'less', modRevision: place.readAt + 1 } as const;
+    return fenced(place, move, steps, isExact ? [stepsStay] : []);
+  });
 }
 
-/** The transaction that removes a pending job. */
+/** The move that removes a job, and the steps that need the job's fence. */
+export interface Removal {
+  readonly move: EndJob;
+  readonly steps: readonly Step[];
+}
+
+/** The jobs that a running one excludes wait for its handler, within its worker's `graceMs`. */
 export async function planCancel(
   queue: Access,
   place: Located,
   settings: QueueSettings,
-): Promise<Move> {
+): Promise<Removal> {
   const { keys } = queue;
-  const history = keepsHistory(place.job, settings) ? await readHistory(queue, place) : undefined;
-  const keepMs = chosenKeepMs(place.job, settings) ?? place.job.keepMs;
+  const { job, order, record, revision } = place;
+  const { json: _, ...kept } = job;
+  const history = keepsHistory(job, settings)
+    ? { job: { ...kept, data: dataOf(job) }, ...(await readHistory(queue, place)) }
+    : undefined;
+  const worker = record.state === 'running' ? workerNameOf(record.lease) : '';
+  const value = encode({ cancelledFrom: `${worker}/${order}`, history });
+  const ttlMs = chosenKeepMs(job, settings) ?? QUEUE_LIMITS.keepMs;
   const end = { code: 'JOB_CANCELLED', message: 'the child job was cancelled' } as const;
-  const told = [...tellParent(keys, place.job, end), ...(await tellSuccessor(queue, place))];
-  const held = await holdIfRunning(queue, place, settings);
-  const steps = [...unmark(keys, place.job), ...told, ...held];
-  if (place.entry.key.startsWith(keys.taken)) steps.push({ delete: keys.idleMarkOf(place.entry) });
-  const txn = freeKey(keys, place.job);
-  if (txn !== null) steps.push({ txn });
-  if (held.length === 0 && (history !== undefined || told.length > 0))
-    steps.push(useReserve(keys, place.job.id));
-  return along(cancel(keys, place, { history, keepMs }), steps);
+  const steps: Step[] = [{ put: keys.cancelled + job.id, value, ttlMs }];
+  steps.push(...unmark(keys, job), ...tellParent(keys, job, end));
+  if (worker === '') return { move: ending(place, { state: 'removed' }), steps };
+  const { graceMs = 0 } = (await queue.read(keys.workers + worker, storedWorkerOf)) ?? {};
+  steps.push({ delete: keys.idleMarkOf(job.id, revision) });
+  return { move: ending(place, { state: 'removed', lingerMs: Math.ceil(graceMs) }), steps };
 }
 
-/** The jobs that a running one excludes wait for its handler, within its worker's `graceMs`. */
-async function holdIfRunning(
-  queue: Access,
-  place: Located,
-  { globalConcurrency }: QueueSettings,
-): Promise<Step[]> {
-  const { keys } = queue;
-  const { entry, job } = place;
-  if (stateOf(keys, entry.key) !== 'running') return [];
-  const name = workerOf(keys, entry.key);
-  const isLimited =
-    globalConcurrency !== undefined || name.endsWith(WORKER_NAME_ENDS.globalConcurrency);
-  if (!excludesOthers(job, isLimited)) return [];
-  const worker = await queue.read(keys.workers + name, storedWorkerOf);
-  return markStopping(keys, place, worker?.graceMs ?? 0);
-}
-
-/** Lets a worker wake the job that waits for this one's end. */
-async function tellSuccessor(queue: Access, { job }: Located): Promise<Step[]> {
-  const { keys } = queue;
-  if (job.deduplication === undefined) return [];
-  const pointer = await queue.get(keys.unique + job.deduplication);
-  const id = (pointer && ifReadable(() => pointedIdOf(keys, pointer))) ?? job.id;
-  return id === job.id ? [] : [noticeOf(keys, { id, name: job.id })];
-}
+const NO_WAITS = { sleep: undefined, retryingStep: undefined, waitsFor: undefined };
 
 /** Options of `reschedule`. */
 export interface RescheduleOptions extends CallOptions {
@@ -148,27 +130,29 @@ export function rescheduleJob(
 ): Promise<boolean> {
   const dueMs = dueAfter(delayMs);
   const queue = new Access(store, keys, calls);
-  return changePending(queue, id, async ({ place, status }) => {
-    if (place === null) return null;
-    const { entry, job } = place;
-    const mark = await readIdleMark(queue, entry);
-    if (mark === null && !['ready', 'delayed'].includes(stateOf(keys, entry.key))) return null;
-    const reason = waitReasonOf(mark === null ? job : { ...afterIdleRun(place), ...mark.waits });
-    if (reason.type === 'predecessor') return null;
+  return changePending(queue, id, async (place) => {
+    const { order, record } = place;
+    const mark = await readIdleMark(queue, place);
+    const isReady = record.state === 'ready';
+    // A delayed job without a time waits for an earlier one with its deduplication key.
+    if (mark === null && !isReady && (record.state !== 'delayed' || record.dueMs === 0))
+      return null;
+    // The body of a job that an event has woken still names its waits.
+    const isWoken = isReady && Number(place.job.dueMs) > Date.now();
+    const job = isWoken ? { ...place.job, ...NO_WAITS } : place.job;
+    const shown: Partial<StoredJob> = mark?.waits ?? job;
+    const awaited = shown.isDeferred ? undefined : (shown.sleep ?? shown.retryingStep);
     const moveTo = (ms: number): Move =>
-      mark === null
-        ? reschedule(keys, place, { dueMs: ms }, Date.now())
-        : endIdleRun(keys, place, mark.entry, status);
-    const name = sleep ?? ('name' in reason ? reason.name : undefined);
+      mark === null ? delayUntil({ ...place, job }, ms) : endIdleRun(place, mark.entry);
+    const name = sleep ?? awaited;
     if (sleep === null || (name === undefined && runsOf(job) === 0)) return moveTo(dueMs);
-    const order = orderOf(entry.key);
     const rows = await readRows(queue, { id, order });
     const waits = openWaitsOf(rows);
     const named = waits.find((wait) => wait.name === name && wait.section !== 'waits');
     // The sleep that has lost a race neither needs a move, nor makes up for another one.
     const losers = losersOf(rows.races);
     const own = waits.filter((wait) => !losers.has(SECTIONS[wait.section] + wait.name));
-    const awaitsEvent = ((mark?.waits ?? job).waitsFor ?? []).some(
+    const awaitsEvent = (shown.waitsFor ?? []).some(
       (event) => !losers.has(SECTIONS.waits + event) && !losers.has(SECTIONS.steps + event),
     );
     const isGuessed = sleep === undefined && named?.section === 'steps';
@@ -181,7 +165,7 @@ export function rescheduleJob(
     const hasSleep = own.some(({ section }) => section === 'steps');
     const isMissed = hasSleep && !own.some((wait) => wait === moved);
     // A job in its backoff waits for none of its sleeps. A delay of 0 may only be meant to wake it.
-    const isWaiting = mark !== null || 'name' in reason || job.waitsFor !== undefined;
+    const isWaiting = mark !== null || awaited !== undefined || job.waitsFor !== undefined;
     if (sleep === undefined && delayMs > 0 && isWaiting && isMissed) {
       const said = "it would not move the job's sleep, because another wait ends first";
       throw keys.invalid(`reschedule: ${said}; name the sleep, as in { sleep: 'deadline' }`);
@@ -190,7 +174,9 @@ export function rescheduleJob(
     if (moved !== undefined) {
       const { createRevision: _, ...row } = moved.row;
       const put = keys.checkpointsOf(id, order, moved.section) + name;
-      return along(moveTo(Math.min(dueMs, ...others)), [{ put, value: encode({ ...row, dueMs }) }]);
+      // No event wakes a job that has been ready, so its handler must ask for them again.
+      const ms = isReady && job.waitsFor !== undefined ? Date.now() : Math.min(dueMs, ...others);
+      return along(moveTo(ms), [{ put, value: encode({ ...row, dueMs }) }]);
     }
     if (sleep !== undefined) return null;
     // The job names no sleep, or it still has the name of an earlier one.
@@ -207,18 +193,24 @@ function mayHaveLost(sleep: { atMs: number; createRevision: number }, rows: JobR
   );
 }
 
-/** A run becomes idle only after progress, which resets the counters. */
-function afterIdleRun({ job }: Located): Located['job'] {
-  const counters = { attempts: 0, deaths: undefined, excuses: undefined };
-  return afterRun(job, { runs: runsOf(job) + 1, ...counters }, Date.now());
+function delayUntil(place: Located, dueMs: number): Move {
+  const { awaits, losses, state } = place.record;
+  const job = { ...place.job, dueMs, ...(state === 'ready' && { waitsFor: undefined }) };
+  // A new body would erase the loss of a worker, which the next run must count.
+  const body = losses > 0 ? EMPTY_BYTES : bodyOf(job);
+  return fenced(place, requeue(place, { dueMs, awaits, body, status: EMPTY_BYTES }));
 }
 
 /** An idle run has its times in memory. So its job becomes ready, and the next run reads them. */
-function endIdleRun(keys: Keys, place: Located, mark: Entry, status: Found['status']): Move {
-  const progress = status.state === 'pending' ? status.progress : undefined;
-  const taken = { entry: place.entry, job: afterIdleRun(place) };
-  const move = suspend(keys, taken, { dueMs: Date.now(), progress }, Date.now());
-  return along(move, [{ delete: mark.key }], [fenceOf({ entry: mark })]);
+function endIdleRun(place: Located, mark: Entry): Move {
+  const status = statusOf(place.keys, place.record);
+  // A run becomes idle only after progress, which resets the counters.
+  const job = afterRun(place.job, {
+    ...{ runs: runsOf(place.job) + 1, attempts: 0, deaths: undefined, excuses: undefined },
+    dueMs: Date.now(),
+    progress: status.state === 'pending' ? status.progress : undefined,
+  });
+  return fenced(place, requeue({ ...place, job }), [{ delete: mark.key }], [unchanged(mark)]);
 }
 
 /** The sleeps, pauses and waits for events that have not ended. */
@@ -239,14 +231,15 @@ export function changeJobPriority(
   priority: number | null,
 ): Promise<boolean> {
   const { keys } = queue;
-  return changePending(queue, id, async ({ place }) => {
-    if (place === null) return null;
+  return changePending(queue, id, async (place) => {
+    const { state, dueMs, awaits } = place.record;
     if (priority !== null && orderedGroupOf(place.job) !== null) {
       const said = `a priority would break the order of the group of job ${JSON.stringify(id)}`;
       throw keys.invalid(`changePriority: ${said}; add such jobs with a groupConcurrency`);
     }
-    if (stateOf(keys, place.entry.key) === 'running') return null;
-    return changePriority(keys, place, priority, Date.now());
+    if (state === 'running') return null;
+    const texts = { body: EMPTY_BYTES, status: EMPTY_BYTES };
+    return fenced(place, requeue(place, { priority: priority ?? 0, dueMs, awaits, ...texts }));
   });
 }
 
@@ -254,27 +247,14 @@ export function changeJobPriority(
 async function changePending(
   queue: Access,
   id: string,
-  moveFor: (found: Found) => Promise<Move | null>,
-  settings: QueueSettings = {},
+  moveFor: (place: Found, retries: number) => Promise<Move | null>,
 ): Promise<boolean> {
   const { keys } = queue;
   for (let retries = 0; retries < RETRIES_MAX; retries++) {
-    const found = await findJob(queue, id).catch((error: unknown) => {
-      if (!hasCode(error, 'COMPACTED')) throw error;
-    });
-    if (found === undefined) continue;
-    if (found?.status.state !== 'pending') return false;
-    const move = await moveFor(found);
+    const place = await queue.find(id);
+    const move = place !== null && isPending(place.record) ? await moveFor(place, retries) : null;
     if (move === null) return false;
-    const compares: Condition[] = [];
-    // A kept timeline must have each committed step, but fast steps must not prevent a cancel.
-    if (found.place && keepsHistory(found.place.job, settings) && retries < RETRIES_MAX / 10)
-      compares.push({
-        key: { prefix: keys.checkpointsOf(id, null) },
-        is: 'less',
-        modRevision: found.revision + 1,
-      });
-    if (await queue.commit(along(move, [], compares))) return true;
+    if (await queue.commit(move)) return true;
   }
   const said = `job ${JSON.stringify(id)} changed its state during each of ${RETRIES_MAX} tries`;
   throw new KvError('CONFLICT', `${keys.what}: ${said}: pause the queue first`);
@@ -287,10 +267,7 @@ export async function setPaused(
   isPaused: boolean,
   calls: CallOptions,
 ): Promise<boolean> {
-  const key = keys.paused;
-  const compares = [{ key, is: isPaused ? 'equal' : 'greater', version: 0 } as const];
-  const step = isPaused ? { put: key, value: encode({ pausedMs: Date.now() }) } : { delete: key };
-  return await new Access(store, keys, calls).commit({ compares, success: [step] });
+  return (await commitMoves(new Access(store, keys, calls), [{ type: 'pause', isPaused }])) > 0;
 }
 
 /** Options of `retry` and `retryAll`. */
@@ -336,7 +313,7 @@ async function commitRetry(
       const said = 'its failureQueue keeps changing: try again';
       throw new KvError('CONFLICT', `${queue.keys.whatJob(id)}: ${said}`);
     }
-    plan = await planRetry(queue, id, options, (now) => now.failedMs === failedMs);
+    plan = await planRetry(queue, id, options, ({ job }) => job.failedMs === failedMs);
   }
   return false;
 }
@@ -363,27 +340,26 @@ function refusalOf(plan: RetryPlan, { force, from = [] }: RetryChoice): Refusal 
   };
 }
 
-/** A job takes its deduplication key back, unless a newer job has had it. Null in that case. */
-export async function takeKeyBack(
-  queue: Access,
-  { id, deduplication }: StoredFailure,
-): Promise<Move | null> {
-  if (deduplication === undefined) return { compares: [], success: [] };
-  const entry = await queue.get(queue.keys.unique + deduplication);
-  if (entry === null || pointedIdOf(queue.keys, entry) !== id) return null;
-  return { compares: [fenceOf({ entry })], success: [{ put: entry.key, value: entry.value }] };
+/** Holds while no newer job has had the job's deduplication key. Null if one has had it. */
+export async function holdsKey(queue: Access, place: Located): Promise<Condition[] | null> {
+  const { deduplication, id } = place.record;
+  if (deduplication.length === 0) return [];
+  const first = jobReference('first', deduplication);
+  const [holder] = (await queue.look({ ids: [first], isBrief: true })).jobs;
+  if (holder === undefined || !equalBytes(holder.id, id)) return null;
+  return [jobCondition(queue.keys.rootBytes, first, place.revision)];
 }
 
 /**
  * The refusal that another job causes. Only `force` overrides it. A child may run again if its
- * parent has failed and would await it again, or already does. `key` is from `takeKeyBack`.
+ * parent has failed and would await it again, or already does.
  */
 export async function refusalByOthers(
   queue: Access,
   failure: StoredFailure,
-  key: Move | null,
+  isOutdated: boolean,
 ): Promise<Refusal | null> {
-  if (key === null) {
+  if (isOutdated) {
     const said = `was followed by a newer job for ${JSON.stringify(failure.deduplication)}`;
     return { reason: 'outdated', said: `${said}: discard it, or retry it with force` };
   }
@@ -395,8 +371,8 @@ export async function refusalByOthers(
   const rows = await readRows(own, parent);
   const row = rows.retries.get(parent.name);
   if (row !== undefined && row.startedMs === undefined) return null;
-  const failed = await own.read(own.keys.failed + parent.id, failureOf);
-  const plan = failed && new RetryPlan(failed, rows);
+  const failed = await own.find(parent.id);
+  const plan = failed !== null && isFailed(failed) ? new RetryPlan(failed.job, rows) : null;
   if (plan?.inDoubt.length === 0 && plan.reopened({}).includes(parent.name)) return null;
   const why = 'which may have acted on the failure';
   const said = `is a child of job ${JSON.stringify(parent.id)}, ${why}`;
@@ -408,10 +384,10 @@ export async function refusalByOthers(
 async function removeCleanUp(failed: Access, failure: StoredFailure): Promise<Move> {
   const found = await findCleanUp(failed, failure);
   if (found === null) return { compares: [], success: [] };
-  const { queue, place, state } = found;
-  return state === 'failed'
-    ? along(remove(queue.keys, place.entry), forget(queue.keys, place.job.id))
-    : await planCancel(queue, place, await readSettings(queue));
+  const { queue, place } = found;
+  if (isFailed(place)) return fenced(place, ending(place, { state: 'removed' }));
+  const { move, steps } = await planCancel(queue, place, await readSettings(queue));
+  return fenced(place, move, steps);
 }
 
 /** Null if no such job has failed, or if `isWanted` says no. */
@@ -419,53 +395,62 @@ async function planRetry(
   queue: Access,
   id: string,
   options: RetryChoice,
-  isWanted = (_: StoredFailure): boolean => true,
+  isWanted = (_: Located<StoredFailure>): boolean => true,
 ): Promise<PlannedRetry> {
   const { store, keys, calls } = queue;
-  const entry = await queue.get(keys.failed + id);
-  if (entry === null) return null;
-  const failure = failureOf(keys, entry);
-  if (!isWanted(failure)) return null;
-  const rows = await readRows(queue, failure);
+  const place = await queue.find(id);
+  if (place === null || !isFailed(place) || !isWanted(place)) return null;
+  const { job: failure, order } = place;
+  const rows = await readRows(queue, { id, order });
   const plan = new RetryPlan(failure, rows);
-  const key = await takeKeyBack(queue, failure);
+  const isForced = options.force === true;
+  const ofKey = isForced ? [] : await holdsKey(queue, place);
   // It precedes the refusals, so that its fence fails if the job begins after their look.
   const removal = await removeCleanUp(queue, failure).catch(nameRights(queue, failure));
   const own = refusalOf(plan, options);
-  const other = options.force === true ? null : await refusalByOthers(queue, failure, key);
+  const other = isForced ? null : await refusalByOthers(queue, failure, ofKey === null);
   // The operator must know both risks before she forces the retry.
   const refusal =
     own && other
       ? { ...own, reason: other.reason, said: `${own.said}; it also ${other.said}` }
       : (own ?? other);
   if (refusal !== null) return refusal;
-  const { compares: ofKey = [], success: keySteps = [] } = key ?? {};
-  const compares = [fenceOf({ entry }), ...ofKey];
+  const compares = [fenceOf(place), ...(ofKey ?? [])];
   const names = plan.reopened(options);
-  const reopened = names.map((name) => reopenStep(keys, failure, rows, name));
-  if (options.force === true && plan.replayCheck !== null) {
+  const reopened = names.map((name) => reopenStep(keys, { id, order }, rows, name));
+  if (isForced && plan.replayCheck !== null) {
     const put =
-      keys.checkpointsOf(id, null) + failure.order + GUARDS + guardName('waiver', plan.replayCheck);
+      keys.checkpointsOf(id, null) + order + GUARDS + guardName('waiver', plan.replayCheck);
     reopened.unshift([{ put, value: encode({ atMs: Date.now() }) }]);
   }
   // The last steps are sent first, so the doubt is stored before its reason is deleted.
   for (const [name, { createRevision: _, ...row }] of rows.retries) {
-    const put = keys.checkpointsOf(id, failure.order, 'retries') + name;
+    const put = keys.checkpointsOf(id, order, 'retries') + name;
     if (plan.inDoubt.includes(name) && !names.includes(name))
       reopened.push([{ put, value: encode({ ...row, isInDoubt: true }) }]);
   }
-  while (reopened.length > LARGE_JOBS_MAX) {
-    const success = reopened.splice(-LARGE_JOBS_MAX).flat();
+  while (reopened.length > REOPENED_STEPS_MAX) {
+    const success = reopened.splice(-REOPENED_STEPS_MAX).flat();
     if (!(await store.txn({ compares, success }, calls).catch(failPreparation)).succeeded)
       return null;
   }
-  const steps = [...reopened.flat(), ...keySteps, ...removal.success];
-  const conditions = [...ofKey, ...removal.compares];
-  return { move: along(retry(keys, entry, failure, Date.now()), steps, conditions), failure };
+  const move = requeue({ ...place, job: retried(failure) }, { isForced });
+  const success = [movesOn(keys, [move]), ...reopened.flat(), ...removal.success];
+  return { move: { compares: [...compares, ...removal.compares], success }, failure };
+}
+
+function retried(failure: StoredFailure): StoredJob {
+  const { failedMs: _failed, failedSteps: _steps, cleanUp: _cleanUp, ...job } = failure;
+  return {
+    ...withoutWaits(job),
+    ...{ error: undefined, stack: undefined, errorFields: undefined, errorMs: undefined },
+    ...{ progress: undefined, excuses: undefined, attempts: 0, runs: runsOf(failure) },
+    dueMs: Date.now(),
+  };
 }
 
 /** The writes that give a step new attempts. */
-function reopenStep(keys: Keys, { id, order }: StoredFailure, rows: JobRows, name: string): Step[] {
+function reopenStep(keys: Keys, { id, order }: JobPlace, rows: JobRows, name: string): Step[] {
   const outcome = rows.steps.get(name);
   const row = rows.retries.get(name);
   const { atMs = outcome?.atMs ?? 0, errors = [], child } = row ?? {};
@@ -481,24 +466,17 @@ function reopenStep(keys: Keys, { id, order }: StoredFailure, rows: JobRows, nam
   ];
 }
 
-/** Deletes a failed job and frees its id, also if one of its two keys was deleted by hand. */
+/** Deletes a failed job and frees its id. */
 export async function discardJob(
   store: QueueStore,
   keys: Keys,
   id: string,
   calls: CallOptions,
 ): Promise<boolean> {
-  const key = keys.failed + id;
   const queue = new Access(store, keys, calls);
-  const entry = await queue.get(key);
-  const claim = await queue.get(keys.id(id));
-  const state = claim && statusOf(keys, claim).state;
-  if (entry === null && state !== 'failed') return false;
-  const move = remove(keys, { key, modRevision: entry?.modRevision ?? 0 });
-  const compares = [{ key: keys.id(id), modRevision: claim?.modRevision ?? 0 }];
-  // After the deletion of its status, a newer job may have the id.
-  const steps = (state ?? 'failed') === 'failed' ? forget(keys, id) : [];
-  return await queue.commit(along(move, steps, compares));
+  const place = await queue.find(id, { isBrief: true });
+  if (place === null || !isFailed(place)) return false;
+  return await queue.commit(fenced(place, ending(place, { state: 'removed' })));
 }
 
 /** The result of `retryAllJobs`. */
@@ -530,34 +508,23 @@ export async function retryAllJobs(
     return false;
   };
   // The first job that returns begins its group, so such jobs return last, in their old order.
-  const grouped: Pick<StoredFailure, 'id' | 'order'>[] = [];
-  const mayGoNow = (job: StoredFailure): boolean => {
+  const grouped: JobPlace[] = [];
+  const mayGoNow = ({ job, order }: Located): boolean => {
     if (orderedGroupOf(job) === null || grouped.length === SORTED_RETRIES_MAX) return true;
-    grouped.push({ id: job.id, order: job.order });
+    grouped.push({ id: job.id, order });
     return false;
   };
-  let retried = await changeAllFailed(queue, (id) =>
-    planRetry(queue, id, options, mayGoNow).then(apply),
+  const pages = queue.pages({ list: 'failed', limit: PARALLEL_CHANGES_MAX });
+  let count = await changePages(pages, 0, ({ places }) =>
+    places.map(({ job }) => planRetry(queue, job.id, options, mayGoNow).then(apply)),
   );
   grouped.sort((a, b) => (a.order < b.order ? -1 : 1));
   while (grouped.length > 0) {
-    const plans = grouped.splice(0, MOVED_JOBS_MAX).map(({ id }) => planRetry(queue, id, options));
+    const ids = grouped.splice(0, PARALLEL_CHANGES_MAX);
+    const plans = ids.map(({ id }) => planRetry(queue, id, options));
     await Promise.allSettled(plans);
     const commits = plans.map((plan) => plan.then(apply));
-    retried = await countChanges(retried, commits);
+    count = await countChanges(count, commits);
   }
-  return { retried, skipped, left, steps: [...steps] };
-}
-
-/** Returns the number of discarded jobs. */
-export function discardAllJobs(store: QueueStore, keys: Keys, calls: CallOptions): Promise<number> {
-  const queue = new Access(store, keys, calls);
-  return changeAllFailed(queue, (id) => discardJob(store, keys, id, calls));
-}
-
-function changeAllFailed(queue: Access, change: (id: string) => Promise<boolean>): Promise<number> {
-  const { failed } = queue.keys;
-  return changePages(queue, failed, { keysOnly: true }, (page) =>
-    page.map(({ key }) => change(key.slice(failed.length))),
-  );
+  return { retried: count, skipped, left, steps: [...steps] };
 }

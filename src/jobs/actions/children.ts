@@ -9,14 +9,12 @@ import {
   fanOutStates,
   type JobAddress,
   type Keys,
-  orderOf,
   storedEventOf,
 } from '../format/index.ts';
-import { MOVED_JOBS_MAX } from '../records/batches.ts';
-import { Access, findJob, type QueueStore, storedOrderOf } from '../records/lookup.ts';
+import { Access, type QueueStore } from '../records/access.ts';
 import type { JobPlace } from '../records/timeline.ts';
 import { cancelJob } from './actions.ts';
-import { countChanges } from './pages.ts';
+import { countChanges, PARALLEL_CHANGES_MAX } from './pages.ts';
 
 /* An operator's calls on the children of a job, whether `child` or `fanOut` has added them. */
 
@@ -100,24 +98,24 @@ export async function cancelWithChildren(
   let count = Number(cancelled);
   // The youngest go first, because the cancel of a running child lets the next one begin.
   while (waiting.length > 0)
-    count = await countChanges(count, waiting.splice(-MOVED_JOBS_MAX).map(cancel));
+    count = await countChanges(count, waiting.splice(-PARALLEL_CHANGES_MAX).map(cancel));
   return { cancelled, children: count - Number(cancelled) };
 }
 
 /** Null if the id is free. */
 async function presentChildren(queue: Access, id: string): Promise<JobAddress[] | null> {
-  const found = await findJob(queue, id);
-  if (found?.place == null) return found && [];
-  return await childrenOf(queue, { id, order: storedOrderOf(queue.keys, found.place.entry) });
+  const place = await queue.find(id, { isBrief: true });
+  return place && (await childrenOf(queue, { id, order: place.order }));
 }
 
 /** The children just before the job's cancel; null if the store no longer knows that moment. */
 async function lastChildren(queue: Access, id: string): Promise<JobAddress[] | null> {
   const mark = await queue.get(queue.keys.cancelled + id);
-  const key = mark && cancelledFromOf(queue.keys, mark);
-  if (mark === null || !key) return null;
+  const from = mark && cancelledFromOf(queue.keys, mark);
+  if (mark === null || !from) return null;
+  const order = from.slice(from.indexOf('/') + 1);
   try {
-    return await childrenOf(queue.at(mark.modRevision - 1), { id, order: orderOf(key) });
+    return await childrenOf(queue.at(mark.modRevision - 1), { id, order });
   } catch (error) {
     if (hasCode(error, 'COMPACTED')) return null;
     throw error;

@@ -1,7 +1,7 @@
 import { KvError } from '../../api/index.ts';
 import { hasCode } from '../../work/index.ts';
 import { runsOf, type StoredFailure } from '../format/index.ts';
-import { type Access, findJob, stateOf } from '../records/lookup.ts';
+import type { Access } from '../records/access.ts';
 import { readSettings } from '../records/settings.ts';
 
 /* The job in a `failureQueue` may undo the work of a failed job, so `retry` looks at it first. */
@@ -10,10 +10,10 @@ import { readSettings } from '../records/settings.ts';
 export async function findCleanUp(failed: Access, { cleanUp }: StoredFailure) {
   if (!cleanUp) return null;
   const queue = failed.sibling(cleanUp.queue);
-  const place = (await findJob(queue, cleanUp.id))?.place;
-  if (!place) return null;
-  const state = stateOf(queue.keys, place.entry.key);
-  return { queue, place, state, hasBegun: state === 'running' || runsOf(place.job) > 0 };
+  const place = await queue.find(cleanUp.id);
+  if (place === null || place.record.state === 'done') return null;
+  const { state, losses } = place.record;
+  return { queue, place, hasBegun: state === 'running' || losses > 0 || runsOf(place.job) > 0 };
 }
 
 /** The rest of a sentence about the failed job. Null if its `retry` needs no `force` for that. */

@@ -1,18 +1,31 @@
-import type { CallOptions, Entry } from '../../client/index.ts';
+import type { CallOptions, Condition, Entry } from '../../client/index.ts';
 import { asPartial } from '../../client/internal.ts';
 import { hasCode } from '../../work/index.ts';
-import { failureOf, jobOf, type Keys, type QueueSettings, statusOf } from '../format/index.ts';
-import { joined, packed, type Share } from '../records/batches.ts';
-import { Access, prefixOf, type QueueStore } from '../records/lookup.ts';
-import { keepsHistory, readSettings } from '../records/settings.ts';
-import { fenceOf, forget, hasState } from '../records/writes.ts';
-import { along, type Move, remove } from '../transitions/moves.ts';
-import { planCancel } from './actions.ts';
-import { jobOfIdleMark } from './idle-jobs.ts';
-import { changePages } from './pages.ts';
+import {
+  isFailed,
+  isPending,
+  type Keys,
+  type Located,
+  type QueueSettings,
+} from '../format/index.ts';
+import { Access, callsOf, type Found, lengthsOf, type QueueStore } from '../records/access.ts';
+import { readSettings } from '../records/settings.ts';
+import {
+  ending,
+  fenceOf,
+  movesOn,
+  packed,
+  SHARED_CHARACTERS_MAX,
+  SHARED_JOBS_MAX,
+} from '../records/writes.ts';
+import { planCancel, type Removal } from './actions.ts';
+import { jobOfIdleMark, unchanged } from './idle-jobs.ts';
+import { changePages, commitMoves, PARALLEL_CHANGES_MAX } from './pages.ts';
 
 /** Jobs in one page. They fill several commands, because each page waits for two round trips. */
-const CLEARED_JOBS = 240;
+const CLEARED_JOBS = 4 * SHARED_JOBS_MAX;
+/** Each step counts as so many characters, so that `packed` bounds the steps of a command too. */
+const STEP_CHARACTERS = Math.ceil(SHARED_CHARACTERS_MAX / SHARED_JOBS_MAX);
 
 /** In the order in which jobs pass through them, so that none slips past a `clear` of several. */
 export const CLEARED_STATES = ['waiting', 'delayed', 'ready', 'failed', 'done'] as const;
@@ -41,81 +54,114 @@ export async function clearJobs(
     const said = 'name and olderThanMs cannot select done jobs, which keep no name and no time';
     throw keys.invalid(`clear: ${said}: leave out that option, or lower keepMs`);
   }
-  let settings: Promise<QueueSettings> | undefined;
   const latestMs = olderThanMs === undefined ? Number.POSITIVE_INFINITY : Date.now() - olderThanMs;
-  const isChosen = (job: { readonly name?: string | undefined }, atMs: number): boolean =>
-    atMs <= latestMs && (name === undefined || job.name === name);
-  const removalOf = async (state: ClearedState, entry: Entry): Promise<Share[]> => {
-    if (entry.key.startsWith(keys.idle)) {
-      const taken = await jobOfIdleMark(queue, entry);
-      const removals = taken === null ? [] : await removalOf(state, taken);
-      return removals.map((each) => ({
-        ...each,
-        compares: [...each.compares, fenceOf({ entry })],
-        isAlone: true,
-      }));
-    }
-    let move: Move | null = null;
-    let isAlone = false;
-    if (state === 'done')
-      move = statusOf(keys, entry).state === 'done' ? remove(keys, entry) : null;
-    else if (state === 'failed') {
-      const job = failureOf(keys, entry);
-      if (isChosen(job, job.failedMs)) move = planDiscard(keys, entry, job.id);
-    } else {
-      const job = jobOf(keys, entry);
-      settings ??= readSettings(queue);
-      if (isChosen(job, job.addedMs))
-        move = await planCancel(queue, { entry, job }, await settings);
-      isAlone = keepsHistory(job, await settings) || (job.group !== null && state !== 'waiting');
-    }
-    const characters = 4 * entry.key.length;
-    return move === null ? [] : [{ ...move, characters, isAlone }];
+  const isChosen = (place: Located): boolean =>
+    (isFailed(place) ? place.job.failedMs : place.job.addedMs) <= latestMs &&
+    (name === undefined || place.job.name === name);
+  let settings: Promise<QueueSettings> | undefined;
+  const cancel = async (place: Located, compares: Condition[] = []): Promise<Share> => {
+    settings ??= readSettings(queue);
+    return shareOf(place, await planCancel(queue, place, await settings), compares);
+  };
+  const remove = (places: readonly Found[]): Promise<number>[] => {
+    if (places[0] === undefined) return [];
+    if (!isPending(places[0].record)) return discardAll(queue, places);
+    const commands = Promise.all(places.map((place) => cancel(place))).then(commandsOf);
+    // A page has at most one command for each job.
+    return places.map(async (_, at) => await commitShares(queue, (await commands)[at] ?? []));
   };
   let changed = 0;
-  for (const { state, prefix } of foldersOf(keys, states)) {
+  for (const state of CLEARED_STATES.filter((each) => states.includes(each))) {
     // Jobs that arrive meanwhile stay, so that the call ends on a busy queue.
-    const { revision } = await queue
-      .range(keys.paused, { countOnly: true })
+    const start = await queue
+      .look()
       .catch((error) => Promise.reject(changed > 0 ? asPartial(error, 'call again') : error));
-    changed = await changePages(queue, prefix, { changed, limit: CLEARED_JOBS }, (page) => {
-      const present = page.filter(({ modRevision }) => modRevision <= revision);
-      const planned = Promise.all(present.map((entry) => removalOf(state, entry)));
-      const commands = planned.then((all) => packed(all.flat()));
-      // A page has at most one command for each job.
-      return present.map(async (_, at) => await commitRemovals(queue, (await commands)[at] ?? []));
-    });
+    const isDue = (place: Located): boolean => place.revision <= start.revision && isChosen(place);
+    const cancelIdle = async (mark: Entry): Promise<number> => {
+      const place = mark.modRevision > start.revision ? null : await jobOfIdleMark(queue, mark);
+      if (place === null || !isDue(place)) return 0;
+      return await commitShares(queue, [await cancel(place, [unchanged(mark)])]);
+    };
+    // An idle job may be suspended meanwhile, so such jobs precede the other delayed ones.
+    if (state === 'delayed')
+      changed = await changePages(idleMarks(queue), changed, (marks) => marks.map(cancelIdle));
+    for (const list of state === 'ready' ? (['ahead', 'ready'] as const) : [state]) {
+      if (lengthsOf(start)[list] === 0) continue;
+      const pages = queue.pages({ list, limit: CLEARED_JOBS, isBrief: state === 'done' });
+      changed = await changePages(pages, changed, ({ places }) => remove(places.filter(isDue)));
+    }
   }
   return changed;
 }
 
-/** An idle job may be suspended meanwhile, so such jobs precede the other delayed ones. */
-function foldersOf(keys: Keys, states: readonly ClearedState[]) {
-  return CLEARED_STATES.filter((state) => states.includes(state)).flatMap((state) => {
-    const prefixes = state === 'delayed' ? [keys.idle, keys.later] : [prefixOf(keys, state)];
-    return prefixes.map((prefix) => ({ state, prefix }));
-  });
+/** Returns the number of discarded jobs. */
+export function discardAllJobs(store: QueueStore, keys: Keys, calls: CallOptions): Promise<number> {
+  return clearJobs(store, keys, ['failed'], callsOf(calls));
 }
 
-function planDiscard(keys: Keys, entry: Entry, id: string): Move {
-  // After the deletion of its status, a newer job may have the id.
-  const compares = hasState(keys.id(id), 'failed');
-  // The nested steps count for the size of a command too.
-  const steps = forget(keys, id).map((step) => ({ txn: { compares, success: [step] } }));
-  return along(remove(keys, entry), steps);
+async function* idleMarks(queue: Access): AsyncGenerator<Entry[]> {
+  for (let after: string | undefined; ;) {
+    const part = { after, limit: PARALLEL_CHANGES_MAX, keysOnly: true };
+    const marks = await Array.fromAsync(queue.scan(queue.keys.idle, part));
+    yield marks;
+    after = marks[PARALLEL_CHANGES_MAX - 1]?.key.slice(queue.keys.idle.length);
+    if (after === undefined) return;
+  }
+}
+
+/** The removal of a failed or done job has no steps, so the fence in its move is enough. */
+function discardAll(queue: Access, places: readonly Located[]): Promise<number>[] {
+  const shares = places.map((place) => ({
+    move: ending(place, { state: 'removed' }),
+    characters: place.record.id.length,
+  }));
+  return packed(shares).map((command) =>
+    commitMoves(
+      queue,
+      command.map(({ move }) => move),
+    ),
+  );
+}
+
+/** One job's part of a command. */
+interface Share extends Removal {
+  readonly place: Located;
+  readonly compares: readonly Condition[];
+  readonly characters: number;
+}
+
+function shareOf(place: Located, removal: Removal, compares: readonly Condition[]): Share {
+  const { group, deduplication, id } = place.record;
+  // The successor of such a job could take the place of any other job in the command.
+  const isAlone = group.length > 0 && deduplication.length > 0;
+  let characters = isAlone ? Number.POSITIVE_INFINITY : 0;
+  for (const step of removal.steps) {
+    const size = 3 * id.length + ('value' in step ? step.value.length : 0);
+    characters += Math.max(size, STEP_CHARACTERS * ('txn' in step ? 3 : 1));
+  }
+  return { ...removal, place, compares: [fenceOf(place), ...compares], characters };
+}
+
+/** The end of a job moves its successor and the jobs behind it in its group, so those go first. */
+function commandsOf(shares: readonly Share[]): Share[][] {
+  const isFirst = ({ place }: Share): number => Number(place.record.after.length === 0);
+  return packed(shares.toReversed().sort((a, b) => isFirst(a) - isFirst(b)));
 }
 
 /** If one of the jobs has moved, each of the others is removed alone. */
-async function commitRemovals(queue: Access, removals: readonly Share[]): Promise<number> {
-  if (removals.length === 0) return 0;
-  const isDone = await queue.commit(joined(removals)).catch((error: unknown) => {
-    if (removals.length === 1 || !hasCode(error, 'TOO_LARGE', 'INVALID_ARGUMENT')) throw error;
+async function commitShares(queue: Access, shares: readonly Share[]): Promise<number> {
+  if (shares.length === 0) return 0;
+  const compares = shares.flatMap((share) => share.compares);
+  const moves = shares.map(({ move }) => move);
+  const success = [movesOn(queue.keys, moves), ...shares.flatMap(({ steps }) => steps)];
+  const isDone = await queue.commit({ compares, success }).catch((error: unknown) => {
+    if (shares.length === 1 || !hasCode(error, 'TOO_LARGE', 'INVALID_ARGUMENT')) throw error;
     return false;
   });
-  if (isDone || removals.length === 1) return isDone ? removals.length : 0;
+  if (isDone || shares.length === 1) return isDone ? shares.length : 0;
   let count = 0;
-  for (const removal of removals) {
-    count += await commitRemovals(queue, [removal]).catch((error: unknown) =>
+  for (const share of shares) {
+    count += await commitShares(queue, [share]).catch((error: unknown) =>
       Promise.reject(count > 0 ? asPartial(error, 'call again') : error),
     );
   }

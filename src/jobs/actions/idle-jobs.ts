@@ -1,25 +1,32 @@
-import type { Entry } from '../../client/index.ts';
-import { idleMarkOf, type StoredIdleMark } from '../format/index.ts';
-import type { Access } from '../records/lookup.ts';
+import type { Condition, Entry } from '../../client/index.ts';
+import { idleMarkOf, type Located, type StoredIdleMark } from '../format/index.ts';
+import type { Access, Found } from '../records/access.ts';
 
 /*
- * A job that waits in its worker's memory keeps its key below `taken`. Programs know a waiting job
- * as `delayed`, so it has that state for them while its mark exists (../steps/idle-mark.ts).
+ * A job that waits in its worker's memory is `running` for the state machine. Programs know a
+ * waiting job as `delayed`, so it has that state for them while its mark exists
+ * (../steps/idle-mark.ts).
  */
 
-/** Null unless the job with this key is idle. */
+/** Null unless the job is idle. */
 export async function readIdleMark(
   queue: Access,
-  job: Entry,
+  { job, record, revision }: Located,
 ): Promise<{ entry: Entry; waits: StoredIdleMark } | null> {
   const { keys } = queue;
-  const entry = job.key.startsWith(keys.taken) ? await queue.get(keys.idleMarkOf(job)) : null;
+  const key = keys.idleMarkOf(job.id, revision);
+  const entry = record.state === 'running' ? await queue.get(key) : null;
   return entry && { entry, waits: idleMarkOf(keys, entry) };
 }
 
 /** Null if the job has moved on. */
-export async function jobOfIdleMark(queue: Access, { key }: Entry): Promise<Entry | null> {
-  const { keys } = queue;
-  const entry = await queue.get(keys.taken + key.slice(keys.idle.length, key.lastIndexOf('/')));
-  return entry !== null && keys.idleMarkOf(entry) === key ? entry : null;
+export async function jobOfIdleMark(queue: Access, { key }: Entry): Promise<Found | null> {
+  const { id, revision } = queue.keys.takeOfIdleMark(key);
+  const place = await queue.find(id);
+  return place?.revision === revision ? place : null;
+}
+
+/** Holds while the mark stays as it is. */
+export function unchanged({ key, modRevision }: Entry): Condition {
+  return { key, modRevision };
 }

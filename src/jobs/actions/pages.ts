@@ -1,32 +1,33 @@
-import type { Entry } from '../../client/index.ts';
-import { asPartial } from '../../client/internal.ts';
-import { MOVED_JOBS_MAX } from '../records/batches.ts';
-import type { Access } from '../records/lookup.ts';
+import type { JobMove } from '../../api/index.ts';
+import { asPartial, failCommit } from '../../client/internal.ts';
+import type { Access } from '../records/access.ts';
+import { movesOn, resultsOf } from '../records/writes.ts';
+
+/** So many jobs are changed at a time, if each needs requests of its own. */
+export const PARALLEL_CHANGES_MAX = 60;
+
+/** Sends moves that need no condition, and returns the number of those that apply. */
+export async function commitMoves(queue: Access, moves: readonly JobMove[]): Promise<number> {
+  const { store, keys, calls } = queue;
+  const outcome = await store.txn({ success: [movesOn(keys, moves)] }, calls).catch(failCommit);
+  return resultsOf(outcome).filter((result) => result.outcome === 'ok').length;
+}
 
 /**
- * Changes the jobs of a prefix page by page, and returns their number. `change` starts the requests
- * for a page. Each gives the number of jobs that it has changed. The count begins at `changed`.
+ * Changes jobs page by page, and adds their number to `before`. `change` starts the requests for a
+ * page. Each gives the number of jobs that it has changed.
  * @throws KvError that says how many jobs were changed.
  */
-export async function changePages(
-  queue: Access,
-  prefix: string,
-  { changed = 0, keysOnly = false, limit = MOVED_JOBS_MAX },
-  change: (page: readonly Entry[]) => Promise<number | boolean>[],
+export async function changePages<Page>(
+  pages: AsyncIterator<Page>,
+  before: number,
+  change: (page: Page) => Promise<number | boolean>[],
 ): Promise<number> {
-  let count = changed;
-  for (let after: string | undefined; ;) {
-    const page: Entry[] = [];
-    let requests: ReturnType<typeof change> = [];
-    try {
-      for await (const entry of queue.scan(prefix, { after, limit, keysOnly })) page.push(entry);
-      requests = change(page);
-    } catch (error) {
-      failWith(error, count);
-    }
-    count = await countChanges(count, requests);
-    if (page.length < limit) return count;
-    after = page.at(-1)?.key.slice(prefix.length);
+  let count = before;
+  for (;;) {
+    const page = await pages.next().catch((error: unknown) => failWith(error, count));
+    if (page.done) return count;
+    count = await countChanges(count, change(page.value));
   }
 }
 

@@ -1,20 +1,20 @@
-import { keyAfter, prefixRange } from '../../api/index.ts';
-import type { CallOptions, Entry } from '../../client/index.ts';
-import { utf8Bytes } from '../../lib/index.ts';
+import { afterPriority, keyAfter, prefixRange } from '../../api/index.ts';
+import type { CallOptions } from '../../client/index.ts';
+import { queueResultOf } from '../../client/internal.ts';
+import { EMPTY_BYTES, utf8Bytes } from '../../lib/index.ts';
 import { hasCode } from '../../work/index.ts';
 import {
-  jobOf,
+  fanOutOrder,
+  type Located,
+  locate,
   nameOf,
-  placeOf,
-  priorityOf,
   QUEUES,
-  rankOf,
-  type StoredJob,
+  storedEventOf,
 } from '../format/index.ts';
-import type { Access } from '../records/lookup.ts';
-import { unknownNamesDueMs, waitReasonOf } from '../transitions/wait-reason.ts';
-import { type LongRun, longestRuns } from './runs.ts';
-import { type Survey, wokenJobs } from './woken.ts';
+import { type Access, type JobQuery, lengthsOf, readStep } from '../records/access.ts';
+import { QUEUE_LIMITS } from '../records/limits.ts';
+import { unknownNamesDueMs } from '../records/wait-reason.ts';
+import { type LongRun, longestRuns, type Survey } from './runs.ts';
 
 /** The search for the longest wait reads so many jobs, of as many priorities. */
 const SAMPLED_JOBS = 10;
@@ -34,7 +34,7 @@ export interface QueueCounts {
 
 /** Options of `counts`. */
 export interface CountsOptions extends CallOptions {
-  /** Adds `done`: the done jobs within their `keepMs`. The member counts keys, and reads no job. */
+  /** Adds `done`: the done jobs within their `keepMs`. */
   readonly withDone?: boolean;
 }
 
@@ -43,7 +43,7 @@ export interface QueueSummary extends QueueCounts {
   readonly isPaused: boolean;
   /** The start of the longest wait among the next jobs that lack only a worker; null for none. */
   readonly waitingSince: Date | null;
-  /** Delayed jobs whose time or awaited event has come. It examines at most 100 events. */
+  /** Delayed jobs whose time has come. The leader makes them ready at once, so it is mostly 0. */
   readonly due: number;
   /**
    * Null unless a run has lasted for some seconds. It is
@@ -75,39 +75,29 @@ export async function countJobs(
   queue: Access,
   { withDone }: CountsOptions = {},
 ): Promise<QueueCounts & { readonly done?: number }> {
-  const { keys } = queue;
-  const { revision, count: ready } = await queue.range({ prefix: keys.ready }, { countOnly: true });
-  const count = (prefix: string): Promise<number> => queue.at(revision).count({ prefix });
-  const [waiting, delayed, running, failed, workers] = await Promise.all([
-    count(keys.lines),
-    count(keys.later),
-    count(keys.taken),
-    count(keys.failed),
-    count(keys.workers),
-  ]);
-  const idle = running === 0 ? 0 : Math.min(running, await count(keys.idle));
-  const counts = {
-    ready,
-    waiting,
-    delayed: delayed + idle,
-    running: running - idle,
-    failed,
-    workers,
-  };
-  return withDone ? { ...counts, done: doneAmong(await count(keys.id('')), counts) } : counts;
+  const { counts, lengths } = await readCounts(queue);
+  return withDone ? { ...counts, done: lengths.done } : counts;
 }
 
-/** Each job has an id, and a done job has nothing else. */
-export function doneAmong(ids: number, counts: QueueCounts): number {
-  const { ready, waiting, delayed, running, failed } = counts;
-  return Math.max(0, ids - ready - waiting - delayed - running - failed);
+async function readCounts({ store, keys, calls }: Access) {
+  const prefixes = [keys.workers, keys.idle, keys.schedules];
+  const ranges = prefixes.map((prefix) => ({ range: { prefix }, countOnly: true }));
+  const { results } = await store.txn({ success: [readStep(keys, {}), ...ranges] }, calls);
+  const head = queueResultOf('readJobs', results[0]);
+  const [, workers = 0, marks = 0, schedules = 0] = results.map((result) =>
+    result.type === 'range' ? result.count : 0,
+  );
+  const lengths = lengthsOf(head);
+  const { ahead, ready, waiting, delayed, running, failed } = lengths;
+  const idle = Math.min(running, marks);
+  const pending = { ready: ahead + ready, waiting, delayed: delayed + idle };
+  const counts: QueueCounts = { ...pending, running: running - idle, failed, workers };
+  return { counts, lengths, schedules, isPaused: head.isPaused };
 }
 
-/** With `onUnreadable`, a key with other data is left out and no error. */
+/** With `onUnreadable`, a key or job with other data is left out and no error. */
 export async function examineQueue(queue: Access, onUnreadable?: () => void) {
-  const { keys } = queue;
-  const counts = await countJobs(queue);
-  const isPaused = (await queue.count(keys.paused)) > 0;
+  const { counts, lengths, schedules, isPaused } = await readCounts(queue);
   const tolerate: Survey['tolerate'] = (read) => {
     try {
       return read();
@@ -117,55 +107,43 @@ export async function examineQueue(queue: Access, onUnreadable?: () => void) {
       return null;
     }
   };
-  const times: number[] = [];
-  const note = (ms: number | null, latestMs = Infinity): void => {
-    if (ms === null) return;
-    if (!Number.isFinite(ms) || Number.isNaN(new Date(ms).getTime())) onUnreadable?.();
-    else if (ms <= latestMs) times.push(ms);
-  };
   const nowMs = Date.now();
   const survey = { queue, nowMs, tolerate };
-  const limit = onUnreadable === undefined ? 1 : SAMPLED_JOBS;
-  const unknown: StoredJob[] = [];
+  const delayed = lengths.delayed === 0 ? [] : await sample(survey, { list: 'delayed' });
+  const overdue = delayed.map(({ record }) => record.dueMs).filter((ms) => ms > 0 && ms <= nowMs);
+  if (lengths.delayed > SAMPLED_JOBS)
+    delayed.push(...(await sample(survey, { list: 'delayed', fromMs: unknownNamesDueMs(nowMs) })));
   // Workers put back a job whose name they lack. It waits for a worker, although it is delayed.
-  const noteUnknownName = (entry: Entry): void => {
-    const job = entry.value.includes('"deferrals"') ? tolerate(() => jobOf(keys, entry)) : null;
-    if (job !== null && waitReasonOf(job).type === 'unknownName') unknown.push(job);
-  };
-  // Without a worker, delayed jobs never become ready.
-  for await (const entry of queue.scan(keys.later, { limit })) {
-    const dueMs = tolerate(() => keys.dueMsOf(entry.key));
-    note(dueMs, nowMs);
-    noteUnknownName(entry);
-  }
-  if (counts.delayed > limit) {
-    const prefix = keys.dueAt(unknownNamesDueMs(nowMs));
-    for await (const entry of queue.scan(prefix, { limit })) noteUnknownName(entry);
-  }
-  const overdue = times.length === 0 ? 0 : await countDue(queue, keys.later, nowMs);
-  const woken = counts.delayed > overdue ? await wokenJobs(survey) : [];
-  const schedules = await dueSchedules(survey);
-  for (const ms of [...woken, ...unknown.map((job) => job.addedMs), schedules.firstMs]) note(ms);
-  for await (const entry of counts.ready === 0 ? [] : nextReady(queue)) {
-    const job = tolerate(() => jobOf(keys, entry));
-    if (job !== null) note(job.dueMs ?? job.addedMs ?? Number.NaN);
+  const unknown = delayed.flatMap(({ job }) => (job.isDeferred ? job : []));
+  const late = schedules === 0 ? { count: 0, firstMs: null } : await dueSchedules(survey);
+  const times = [...overdue, ...unknown.map((job) => job.addedMs), late.firstMs ?? Infinity];
+  for (const list of ['ahead', 'ready'] as const) {
+    for await (const place of lengths[list] === 0 ? [] : nextReady(survey, list))
+      times.push(await readySinceMs(survey, place));
   }
   const { waitsForRoom, ...runs } =
     counts.running === 0
       ? { longestRun: null, blockingRun: null, waitsForRoom: false }
       : await longestRuns(survey, counts.waiting > 0);
-  const waitingSince = times.length === 0 ? null : new Date(Math.min(...times));
-  const due = overdue + woken.length;
-  const summary: QueueSummary = { ...counts, isPaused, waitingSince, due, ...runs };
+  const firstMs = Math.min(...times);
+  const waitingSince = Number.isFinite(firstMs) ? new Date(firstMs) : null;
+  const summary: QueueSummary = { ...counts, isPaused, waitingSince, due: overdue.length, ...runs };
   return {
     summary,
     waitsForRoom,
-    dueSchedules: schedules.count,
+    schedules,
+    done: lengths.done,
+    dueSchedules: late.count,
     /** The wall time at which the most overdue schedule was due; null for none. */
-    scheduleDueMs: schedules.firstMs,
+    scheduleDueMs: late.firstMs,
     /** The name of a job that waits because workers lack its handler; null for none. */
     missingHandler: unknown[0] === undefined ? null : String(unknown[0].name ?? 'default'),
   };
+}
+
+async function sample({ queue, tolerate }: Survey, query: JobQuery): Promise<Located[]> {
+  const { jobs } = await queue.look({ ...query, limit: SAMPLED_JOBS });
+  return jobs.flatMap((record) => tolerate(() => locate(queue.keys, record)) ?? []);
 }
 
 /** Only a worker adds the job of a due schedule, so no other key shows that work is waiting. */
@@ -173,29 +151,39 @@ async function dueSchedules(survey: Survey): Promise<{ count: number; firstMs: n
   const { queue, nowMs, tolerate } = survey;
   const folder = queue.keys.dueSchedules;
   for await (const { key } of queue.scan(folder, { keysOnly: true, limit: 1 })) {
-    const firstMs = tolerate(() => queue.keys.dueMsOf(key, folder));
+    const firstMs = tolerate(() => queue.keys.dueMsOf(key));
     if (firstMs === null || firstMs <= nowMs)
-      return { count: await countDue(queue, folder, nowMs), firstMs };
+      return { count: await countDue(queue, nowMs), firstMs };
   }
   return { count: 0, firstMs: null };
 }
 
-/** The delayed jobs or the schedules that were due up to this wall time. */
-export function countDue(queue: Access, folder: string, untilMs: number): Promise<number> {
-  const { keys } = queue;
-  return queue.count({ from: keys.dueAt(0, folder), to: keys.dueAt(untilMs + 1, folder) });
+/** The schedules that were due up to this wall time. */
+export function countDue(queue: Access, untilMs: number): Promise<number> {
+  return queue.count({ from: queue.keys.dueAt(0), to: queue.keys.dueAt(untilMs + 1) });
 }
 
-/** The first ready jobs of each priority. */
-async function* nextReady({ store, keys, calls }: Access): AsyncGenerator<Entry> {
-  const limit = SAMPLED_JOBS;
-  for (let [seeks, from] = [1, keys.ready]; ; seeks++) {
-    let priority: number | null = null;
-    for await (const entry of store.scan({ prefix: keys.ready, from }, { ...calls, limit })) {
-      yield entry;
-      priority = priorityOf(placeOf(entry.key));
-    }
-    if (priority === null || seeks > SAMPLED_JOBS) return;
-    from = keys.ready + (seeks < SAMPLED_JOBS ? `${rankOf(priority)}~` : '0');
+/** The first jobs of each priority. The last read has those without one. */
+async function* nextReady(survey: Survey, list: 'ahead' | 'ready'): AsyncGenerator<Located> {
+  for (let [seeks, after] = [1, EMPTY_BYTES as Uint8Array]; ; seeks++) {
+    const places = await sample(survey, { list, after });
+    yield* places;
+    const priority = places.at(-1)?.job.priority ?? null;
+    if (priority === null) return;
+    after = afterPriority(seeks < SAMPLED_JOBS ? priority : QUEUE_LIMITS.priorityMax);
   }
+}
+
+/** A job is ready before its due time only if an event has woken it. */
+async function readySinceMs(survey: Survey, { job, order }: Located): Promise<number> {
+  const { queue, nowMs, tolerate } = survey;
+  if (job.dueMs === undefined || job.dueMs <= nowMs) return job.dueMs ?? job.addedMs;
+  const newest = { sortBy: 'modRevision', descending: true, limit: 1 } as const;
+  let sinceMs = job.addedMs;
+  for (const each of [order, fanOutOrder(order)]) {
+    const prefix = queue.keys.checkpointsOf(job.id, each, 'events');
+    for (const event of (await queue.range({ prefix }, newest)).entries)
+      sinceMs = Math.max(sinceMs, tolerate(() => storedEventOf(queue.keys, event).atMs) ?? 0);
+  }
+  return sinceMs;
 }

@@ -1,10 +1,17 @@
 import { createHash } from 'node:crypto';
 import type { CallOptions } from '../../client/index.ts';
-import { refusalByOthers, takeKeyBack } from '../actions/actions.ts';
+import { holdsKey, refusalByOthers } from '../actions/actions.ts';
 import { noLeftJobs, RetryPlan } from '../actions/retry-plan.ts';
-import { failureOf, type Keys, STORED_NAMES_MAX, type StoredFailure } from '../format/index.ts';
-import { Access, NAMES_IN_MEMORY_MAX, type QueueStore } from '../records/lookup.ts';
+import {
+  isFailed,
+  type Keys,
+  type Located,
+  STORED_NAMES_MAX,
+  type StoredFailure,
+} from '../format/index.ts';
+import { Access, NAMES_IN_MEMORY_MAX, type QueueStore } from '../records/access.ts';
 import { readRows } from '../records/timeline.ts';
+import { accepting } from './stores.ts';
 
 /* Answers about many failed jobs at once. */
 
@@ -77,23 +84,10 @@ export function matchesError(error: string, filter: string): boolean {
   return error.includes(filter) || groupIdOf(patternOf(error, isByStatus), isByStatus) === filter;
 }
 
-/** A store whose scans omit the failed jobs with another error. Such a scan may read them all. */
-export function withError(store: QueueStore, keys: Keys, filter: string | null): QueueStore {
+/** A store whose lists omit the failed jobs with another error. Such a list may read them all. */
+export function withError(store: QueueStore, filter: string | null): QueueStore {
   if (filter === null) return store;
-  return {
-    range: (span, options) => store.range(span, options),
-    txn: (request, options) => store.txn(request, options),
-    async *scan(span, options) {
-      if (span.prefix !== keys.failed) return yield* store.scan(span, options);
-      let left = options.limit;
-      const all = { ...options, keysOnly: false, limit: Number.MAX_SAFE_INTEGER };
-      for await (const entry of store.scan(span, all)) {
-        if (!matchesError(failureOf(keys, entry).error, filter)) continue;
-        yield entry;
-        if (--left === 0) return;
-      }
-    },
-  };
+  return accepting(store, (place) => !isFailed(place) || matchesError(place.job.error, filter));
 }
 
 /** The largest group first. Jobs beyond `NAMES_IN_MEMORY_MAX` groups count only as examined. */
@@ -104,7 +98,7 @@ export async function groupFailures(
 ): Promise<Coverage & { readonly groups: ErrorGroup[] }> {
   const found = new Map<string, { jobs: number; lastMs: number }>();
   const queue = new Access(store, keys, options);
-  const coverage = await visitFailures(queue, options, ({ error, failedMs }) => {
+  const coverage = await visitFailures(queue, options, ({ job: { error, failedMs } }) => {
     const pattern = patternOf(error, isByStatus);
     const { jobs, lastMs } = found.get(pattern) ?? { jobs: 0, lastMs: failedMs };
     if (jobs > 0 || found.size < NAMES_IN_MEMORY_MAX)
@@ -150,15 +144,16 @@ export async function forecastRetry(
   const steps = new Map<string, RetryForecast['steps'][number]>();
   const left = noLeftJobs();
   let jobs = 0;
-  const coverage = await visitFailures(queue, options, async (failure) => {
+  const coverage = await visitFailures(queue, options, async (place) => {
+    const { job: failure, order } = place;
     if (filter !== null && !matchesError(failure.error, filter)) return;
     jobs++;
-    const refusal = await refusalByOthers(queue, failure, await takeKeyBack(queue, failure));
+    const refusal = await refusalByOthers(queue, failure, !(await holdsKey(queue, place)));
     if (refusal !== null) {
       left[refusal.reason]++;
       return;
     }
-    const plan = new RetryPlan(failure, await readRows(queue, failure));
+    const plan = new RetryPlan(failure, await readRows(queue, { id: failure.id, order }));
     if (plan.inDoubt.length > 0) left.inDoubt++;
     for (const name of plan.open) {
       const step = steps.get(name) ?? { name, jobs: 0, inDoubt: 0 };
@@ -174,19 +169,18 @@ export async function forecastRetry(
 async function visitFailures(
   queue: Access,
   { limit, id }: Omit<ForecastOptions, 'filter'>,
-  visit: (failure: StoredFailure) => unknown,
+  visit: (place: Located<StoredFailure>) => unknown,
 ): Promise<Coverage> {
   let examined = 0;
   let characters = 0;
-  const { keys } = queue;
-  const entries =
-    id === undefined ? queue.scan(keys.failed) : (await queue.range(keys.failed + id)).entries;
-  for await (const entry of entries) {
+  const places = id === undefined ? queue.jobs({ list: 'failed' }) : [await queue.find(id)];
+  for await (const place of places) {
+    if (place === null || !isFailed(place)) continue;
     if (examined === limit || characters > limit * CHARACTERS_PER_FAILURE)
       return { examined, isWhole: false };
-    await visit(failureOf(keys, entry));
+    await visit(place);
     examined++;
-    characters += entry.value.length;
+    characters += place.record.body.length + place.record.data.length;
   }
   return { examined, isWhole: true };
 }

@@ -1,37 +1,35 @@
+import { afterFailedJob, type JobRecord } from '../../api/index.ts';
 import type { CallOptions, Entry } from '../../client/index.ts';
-import { jobOfIdleMark, readIdleMark } from '../actions/idle-jobs.ts';
+import { EMPTY_BYTES } from '../../lib/index.ts';
+import { readIdleMark } from '../actions/idle-jobs.ts';
 import { RetryPlan } from '../actions/retry-plan.ts';
 import {
-  failureOf,
+  dataOf,
   historyOf,
+  idBytes,
+  idOf,
+  isFailed,
   type JobAddress,
-  jobOf,
+  type JobBody,
   type Keys,
+  type Located,
   NEVER_MS,
-  orderOf,
-  placeFor,
-  priorityOf,
   processOf,
   runsOf,
   STORED_NAMES_MAX,
   type StoredHistory,
   type StoredJob,
   statusOf,
+  workerNameOf,
 } from '../format/index.ts';
-import { givenGroup } from '../records/lanes.ts';
-import { QUEUE_LIMITS } from '../records/limits.ts';
 import {
   Access,
-  EXAMINED_KEYS_MAX,
-  findJob,
   type JobState,
+  KEYS_PER_READ,
   LISTED_CHARACTERS_MAX,
-  prefixOf,
   type QueueStore,
-  stateOf,
-  workerOf,
-} from '../records/lookup.ts';
-import { lacksData, withData } from '../records/separate-data.ts';
+} from '../records/access.ts';
+import { QUEUE_LIMITS } from '../records/limits.ts';
 import {
   filled,
   readRows,
@@ -39,18 +37,17 @@ import {
   type TimelineEntry,
   timelineOf,
 } from '../records/timeline.ts';
+import { lastFailureOf } from '../records/wait-reason.ts';
 import { IDLE_CALLS_MIN, IDLE_RUNS_MIN } from '../steps/idle-run.ts';
-import { lastFailureOf } from '../transitions/wait-reason.ts';
 import { matchesError } from './failures.ts';
 import { withLostWaits, withoutLosers } from './lost-waits.ts';
-import { newestJobs, type Position } from './newest.ts';
+import { stretchesOf } from './pages.ts';
 import { NOT_RUNNING, type RunningFields, runReader } from './runs.ts';
 
 /* Jobs as an operator sees them. */
 
-/** A page of done jobs, or one with a filter, reads so many jobs before it ends early. */
+/** A page that leaves jobs out reads so many jobs before it ends early. */
 const SEARCH = { perJob: 10, min: 2_000 };
-const IDLE_CURSOR = /^(?:newest\/\/)?idle\/(.+)$/s;
 
 /** A job that has used all its attempts. */
 export interface FailedJob<Data = unknown> {
@@ -174,71 +171,55 @@ export async function* failedJobs(
   { after, limit, ...calls }: FailedOptions & { readonly limit: number },
 ): AsyncGenerator<FailedJob> {
   const queue = new Access(store, keys, calls);
-  for await (const entry of queue.scan(keys.failed, { after, limit })) {
-    const job = failureOf(keys, entry);
-    const { id, order, attempts, error, stack = null } = job;
-    const { data } = await withData(queue, job, order);
+  const from = after === undefined ? EMPTY_BYTES : afterFailedJob(idBytes(after));
+  let left = limit;
+  const size = store.accepts === undefined ? limit : KEYS_PER_READ;
+  for await (const place of queue.jobs({ list: 'failed', after: from, limit: size })) {
+    if (!isFailed(place)) continue;
+    const { job } = place;
+    const { id, attempts, error, stack = null } = job;
     const failure = { attempts, error, stack, errorFields: filled(job.errorFields) };
     const times = { addedAt: new Date(job.addedMs), failedAt: new Date(job.failedMs) };
-    yield { id, ...namesOf(job), data, ...failure, runs: runsOf(job), ...times };
+    yield { id, ...namesOf(job), data: dataOf(job), ...failure, runs: runsOf(job), ...times };
+    if (--left === 0) return;
   }
 }
 
 /**
- * See `Queue.list`. In the order of the keys, the cost of a page does not depend on the length of
+ * See `Queue.list`. Without `newestFirst`, the cost of a page does not depend on the length of
  * the queue. `filter` is one of `matchesError`.
  */
 export async function listJobs(
   store: QueueStore,
   keys: Keys,
   state: JobState,
-  { after, newestFirst, limit = QUEUE_LIMITS.listedJobs, ...calls }: ListOptions,
+  { after, newestFirst = false, limit = QUEUE_LIMITS.listedJobs, ...calls }: ListOptions,
   filter: string | null = null,
 ): Promise<JobPage> {
-  const prefix = prefixOf(keys, state);
   const queue = new Access(store, keys, calls);
-  const hasEnded = state === 'done' || state === 'cancelled';
-  const isSearch = hasEnded || filter !== null;
-  const readsMax = isSearch ? Math.max(SEARCH.perJob * limit, SEARCH.min) : limit;
+  const readsMax = Math.max(SEARCH.perJob * limit, SEARCH.min);
   const runOf = runReader(queue);
   const jobs: ListedJob[] = [];
-  let reads = 0;
-  let characters = 0;
-  let next = '';
-  let passed = 0;
-  async function* positions(): AsyncGenerator<Position> {
-    const [, lastIdle] = (state === 'delayed' && IDLE_CURSOR.exec(after ?? '')) || [];
-    if (lastIdle === undefined && newestFirst) yield* newestJobs(queue, state, { after, limit });
-    else if (lastIdle === undefined) {
-      for await (const entry of queue.scan(prefix, { after, limit: readsMax + 1 }))
-        yield { entry, cursor: entry.key.slice(prefix.length) };
+  let [reads, characters] = [0, 0];
+  const start = { after, newestFirst, wanted: () => limit - jobs.length };
+  for await (const { found, next } of stretchesOf(queue, state, start)) {
+    for (const each of found) {
+      const isJob = 'record' in each;
+      const job = isJob ? await readListed(queue, each) : cancelledJob(keys, each);
+      characters += isJob ? sizeOf(each.record) : each.value.length;
+      if (job?.state !== state || (filter !== null && !matchesError(job.error ?? '', filter)))
+        continue;
+      jobs.push(isJob && state === 'running' ? { ...job, ...(await runOf(each)) } : job);
     }
-    if (state !== 'delayed') return;
-    // The idle jobs follow the other delayed ones.
-    for await (const mark of queue.scan(keys.idle, { after: lastIdle, keysOnly: true })) {
-      const cursor = `${newestFirst ? 'newest//' : ''}idle/${mark.key.slice(keys.idle.length)}`;
-      yield { cursor, entry: await jobOfIdleMark(queue, mark) };
-    }
-  }
-  for await (const { entry, cursor } of positions()) {
+    reads += found.length || 1;
     const isFull = jobs.length === limit || characters >= LISTED_CHARACTERS_MAX;
-    const isAtLimit = entry === null ? passed++ === EXAMINED_KEYS_MAX : reads++ === readsMax;
-    if (isFull || isAtLimit) return { jobs, next };
-    next = cursor;
-    if (entry === null) continue;
-    const pending = hasEnded ? null : await readListed(queue, entry);
-    const job = pending?.job ?? endedJob(keys, entry);
-    // A job that has ended since the scan has lost its separate data.
-    const isGone = pending?.lacksData === true && (await queue.count(entry.key)) === 0;
-    if (
-      job?.state === state &&
-      !isGone &&
-      (filter === null || matchesError(job.error ?? '', filter))
-    )
-      jobs.push(state === 'running' ? { ...job, ...(await runOf(entry)) } : job);
-    characters += pending?.characters ?? entry.value.length;
+    if (next === null || isFull || reads >= readsMax) return { jobs, next };
   }
   return { jobs, next: null };
+}
+
+function sizeOf({ status, body, data }: JobRecord): number {
+  return status.length + body.length + data.length;
 }
 
 /** See `Queue.inspect`. */
@@ -249,19 +230,17 @@ export async function inspectJob(
   calls: CallOptions,
 ): Promise<JobDetails | null> {
   const present = new Access(store, keys, calls);
-  const found = await findJob(present, id);
-  if (found?.place == null) {
-    const last = found?.claim ?? (await present.get(keys.cancelled + id));
-    if (last === null) return null;
-    const ended = endedJob(keys, last);
-    const timeline = historyOf(keys, last)?.timeline.map((each) => shownEntry(each, false)) ?? [];
-    const none = { waits: [], failedSteps: [], checkpoints: [] };
-    return ended && { ...ended, progress: undefined, worker: null, timeline, ...none };
+  const place = await present.find(id);
+  if (place === null) {
+    const mark = await present.get(keys.cancelled + id);
+    const ended = mark && cancelledJob(keys, mark);
+    return mark && ended && withHistory(ended, historyOf(keys, mark));
   }
-  const { status, place, revision } = found;
-  const { entry } = place;
-  const queue = present.at(revision);
-  const { job, failure, order } = await readListed(queue, entry);
+  if (place.record.state === 'done') return withHistory(doneJob(place), place.job.history);
+  const queue = present.at(place.readAt);
+  const job = await readListed(queue, place);
+  const status = statusOf(keys, place.record);
+  const [failure, order] = [isFailed(place) ? place.job : null, place.order];
   const rows = await readRows(queue, { id, order });
   const stored = [...rows.steps].sort(([, a], [, b]) => a.createRevision - b.createRevision);
   const checkpoints = stored.map(([name, row]) => {
@@ -271,9 +250,9 @@ export async function inspectJob(
     return { name, at, value, dueAt: null };
   });
   const isRunning = job.state === 'running';
-  const holder = keys.workers + workerOf(keys, entry.key);
+  const holder = keys.workers + workerNameOf(place.record.lease);
   const worker = isRunning ? await queue.read(holder, processOf) : null;
-  const shown = isRunning ? { ...job, ...(await runReader(queue)(entry)) } : job;
+  const shown = isRunning ? { ...job, ...(await runReader(queue)(place)) } : job;
   const entries = timelineOf(rows).map((each) => shownEntry(each, failure === null));
   const timeline = withLostWaits(entries, job);
   const { open = [], inDoubt = [] } = failure === null ? {} : new RetryPlan(failure, rows);
@@ -287,6 +266,12 @@ export async function inspectJob(
     failedSteps: open.map((name) => ({ name, isInDoubt: inDoubt.includes(name) })),
     checkpoints,
   };
+}
+
+function withHistory(job: ListedJob, history: JobBody['history'] | null): JobDetails {
+  const timeline = history?.timeline.map((each) => shownEntry(each, false)) ?? [];
+  const none = { waits: [], failedSteps: [], checkpoints: [] };
+  return { ...job, progress: undefined, worker: null, timeline, ...none };
 }
 
 /** A job with many calls can wait in its worker's memory, so its own value names no events. */
@@ -308,76 +293,70 @@ function waitsOf(job: ListedJob, timeline: readonly TimelineEntry[]): TimelineEn
     .sort((a, b) => Number(named.includes(b.name)) - Number(named.includes(a.name)));
 }
 
-function namesOf(
-  job: Pick<StoredJob, 'name' | 'group' | 'limit'>,
-): Pick<ListedJob, 'name' | 'group'> {
-  return { ...(job.name !== undefined && { name: job.name }), group: givenGroup(job) };
+function namesOf(job: Pick<StoredJob, 'name' | 'group'>): Pick<ListedJob, 'name' | 'group'> {
+  return { ...(job.name !== undefined && { name: job.name }), group: job.group };
 }
 
-/** A job that has not ended, and the length of all that was read for it. */
-async function readListed(queue: Access, entry: Entry) {
-  const { keys } = queue;
-  const failure = stateOf(keys, entry.key) === 'failed' ? failureOf(keys, entry) : null;
-  const stored = failure ?? jobOf(keys, entry);
-  const order = failure?.order ?? orderOf(entry.key);
-  const whole = await withData(queue, stored, order);
-  const separate = lacksData(stored) ? (JSON.stringify(whole.data)?.length ?? 0) : 0;
-  const idle = runsOf(stored) >= IDLE_RUNS_MIN ? (await readIdleMark(queue, entry))?.waits : null;
-  const state = idle ? 'delayed' : stateOf(keys, entry.key);
-  const { error = null, stack = null } = stored;
-  const waits: Partial<StoredJob> = state === 'delayed' ? (idle ?? stored) : {};
-  const dueMs = state === 'delayed' ? (idle?.dueMs ?? keys.dueMsOf(entry.key)) : NEVER_MS;
+async function readListed(queue: Access, place: Located): Promise<ListedJob> {
+  const { job, order, record } = place;
+  if (record.state === 'done' || record.state === 'stopping') return doneJob(place);
+  const failedMs = isFailed(place) ? place.job.failedMs : undefined;
+  const idle = runsOf(job) >= IDLE_RUNS_MIN ? (await readIdleMark(queue, place))?.waits : null;
+  const state = idle ? 'delayed' : record.state;
+  const { error = null, stack = null } = job;
+  const dueMs = (state === 'delayed' && (idle?.dueMs ?? record.dueMs)) || null;
+  // The state machine ends a wait without a change of the body.
+  const waits: Partial<StoredJob> = dueMs === null ? {} : (idle ?? job);
   // The cause of an unusual wait replaces the error, and has no time.
-  const errorMs = error !== null && error === lastFailureOf(stored) ? stored.errorMs : undefined;
+  const errorMs = error !== null && error === lastFailureOf(job) ? job.errorMs : undefined;
   const listed: ListedJob = {
-    ...listedJob(stored.id, state, { job: whole, order }, stored),
-    ...(stored.after !== undefined && state !== 'running' && { after: stored.after }),
-    dueAt: dueMs === NEVER_MS ? null : new Date(dueMs),
-    failedAt: failure && new Date(failure.failedMs),
+    ...listedJob(job.id, state, { ...job, data: dataOf(job) }, job),
+    ...(record.after.length > 0 && { after: idOf({ id: record.after }) }),
+    dueAt: dueMs === null || dueMs === NEVER_MS ? null : new Date(dueMs),
+    failedAt: failedMs === undefined ? null : new Date(failedMs),
     waitsFor: waits.waitsFor ?? [],
     retryingStep: waits.retryingStep ?? null,
     sleep: waits.sleep ?? null,
-    ...(error !== null && { error, stack, errorFields: filled(stored.errorFields) }),
-    ...(errorMs !== undefined && { errorAt: new Date(failure?.failedMs ?? errorMs) }),
+    ...(error !== null && { error, stack, errorFields: filled(job.errorFields) }),
+    ...(errorMs !== undefined && { errorAt: new Date(failedMs ?? errorMs) }),
   };
-  const job = await withoutLosers(queue, listed, { id: stored.id, order });
-  const characters = entry.value.length + separate;
-  return { job, failure, order, characters, lacksData: lacksData(whole) };
+  return await withoutLosers(queue, listed, { id: job.id, order });
 }
 
-/** Null for the id of an unfinished job, and for a cancelled job without a history. */
-function endedJob(keys: Keys, entry: Entry): ListedJob | null {
-  const history = historyOf(keys, entry);
-  const state = entry.key.startsWith(keys.cancelled) ? 'cancelled' : 'done';
-  const status = state === 'done' ? statusOf(keys, entry) : null;
-  const counts = status?.state === 'done' ? status : history?.job;
-  if (counts === undefined) return null;
-  return {
-    ...listedJob(entry.key.slice(prefixOf(keys, state).length), state, history, counts),
-    result: status?.state === 'done' ? status.result : undefined,
-    ...(status?.state === 'done' && status.unusable !== undefined && { error: status.unusable }),
-    endedAt: history && new Date(history.endedMs),
-  };
+function doneJob({ keys, job, record }: Located): ListedJob {
+  const status = statusOf(keys, record);
+  const { result, unusable } = status.state === 'done' ? status : {};
+  const kept = job.history === undefined ? null : { ...job, data: dataOf(job) };
+  const endedAt = job.history === undefined ? null : new Date(job.history.endedMs);
+  return { ...listedJob(job.id, 'done', kept, status), result, error: unusable ?? null, endedAt };
+}
+
+/** Null for a job without a history. */
+function cancelledJob(keys: Keys, mark: Entry): ListedJob | null {
+  const history = historyOf(keys, mark);
+  if (history === null) return null;
+  const { job, endedMs } = history;
+  return { ...listedJob(job.id, 'cancelled', job, job), endedAt: new Date(endedMs) };
 }
 
 /** A job without a wait, an error or an end. `kept` is null if only its counts are left. */
 function listedJob(
   id: string,
   state: JobState,
-  kept: Pick<StoredHistory, 'job' | 'order'> | null,
+  kept: StoredHistory['job'] | null,
   counts: Pick<StoredJob, 'attempts' | 'runs'>,
 ): ListedJob {
-  const parent = kept?.job.parent;
+  const parent = kept?.parent;
   return {
     id,
     state,
-    ...namesOf(kept?.job ?? { group: null }),
-    priority: kept && priorityOf(placeFor(kept.order, kept.job)),
-    data: kept?.job.data,
+    ...namesOf(kept ?? { group: null }),
+    priority: kept?.priority ?? null,
+    data: kept?.data,
     result: undefined,
     attempts: counts.attempts,
     runs: runsOf(counts),
-    addedAt: kept && new Date(kept.job.addedMs),
+    addedAt: kept && new Date(kept.addedMs),
     dueAt: null,
     failedAt: null,
     endedAt: null,

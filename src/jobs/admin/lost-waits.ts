@@ -1,5 +1,5 @@
 import { rowOf, type StoredRace } from '../format/index.ts';
-import type { Access } from '../records/lookup.ts';
+import type { Access } from '../records/access.ts';
 import {
   type JobPlace,
   losersOf,

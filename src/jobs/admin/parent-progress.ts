@@ -1,8 +1,9 @@
 import type { CallOptions } from '../../client/index.ts';
 import { type ChildCounts, countChildren } from '../actions/children.ts';
-import { attemptsOf, failureOf, type Keys, storedStatusOf } from '../format/index.ts';
-import { Access, type QueueStore } from '../records/lookup.ts';
+import { attemptsOf, type Keys } from '../format/index.ts';
+import { Access, type QueueStore } from '../records/access.ts';
 import type { ListedJob } from './listing.ts';
+import { forwarding } from './stores.ts';
 
 /* The command and the dashboard add these facts to a parent. A program's `list` reads less. */
 
@@ -32,8 +33,7 @@ export async function withProgress<Job extends ListedJob>(
 ): Promise<(Job & ParentProgress)[]> {
   let rows = 0;
   const metered: QueueStore = {
-    range: (span, options) => store.range(span, options),
-    txn: (request, options) => store.txn(request, options),
+    ...forwarding(store),
     async *scan(span, options) {
       for await (const entry of store.scan(span, options)) {
         rows++;
@@ -57,9 +57,8 @@ async function progressOf(
   if (state === 'done' || state === 'cancelled' || (runs === 0 && state !== 'running')) return {};
   const { keys } = queue;
   if ((await queue.count({ prefix: keys.checkpointsOf(id, null) })) === 0) return {};
-  const entry = await queue.get(state === 'failed' ? keys.failed + id : keys.id(id));
-  const order = entry && (state === 'failed' ? failureOf : storedStatusOf)(keys, entry).order;
-  if (order == null) return {};
+  const order = (await queue.find(id, { isBrief: true }))?.order;
+  if (order === undefined) return {};
   const children = await countChildren(queue, { id, order });
   if (children === null) return {};
   const events: string[] = [];

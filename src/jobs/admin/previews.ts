@@ -1,9 +1,11 @@
 import { createHash } from 'node:crypto';
-import type { CallOptions, Condition, Entry } from '../../client/index.ts';
-import { ifReadable, jobOf, type Keys, orderOf, runsOf } from '../format/index.ts';
-import { Access, findJob, type QueueStore, stateOf, storedOrderOf } from '../records/lookup.ts';
+import type { CallOptions, Condition } from '../../client/index.ts';
+import { jobCondition, queuePartOf } from '../../client/internal.ts';
+import { idBytes, isFailed, isPending, type Keys, runsOf } from '../format/index.ts';
+import { Access, type QueueStore } from '../records/access.ts';
 import { readRows, timelineOf } from '../records/timeline.ts';
 import { fenceOf } from '../records/writes.ts';
+import { accepting, forwarding } from './stores.ts';
 
 /* An operator reads a preview, and acts later. These stores keep the action to what she saw. */
 
@@ -20,27 +22,25 @@ interface Stamped {
  */
 export async function stampJob(store: QueueStore, keys: Keys, id: string): Promise<Stamped> {
   const present = new Access(store, keys, {});
-  const found = await findJob(present, id);
-  if (found?.place == null) {
-    const claimRevision = found?.claim.modRevision ?? 0;
-    return { stamp: '', conditions: [{ key: keys.id(id), modRevision: claimRevision }] };
+  const place = await present.find(id);
+  if (place === null || place.record.state === 'done') {
+    const conditions = [jobCondition(keys.rootBytes, idBytes(id), place?.revision ?? 0)];
+    return { stamp: '', conditions };
   }
-  const { revision, claim, place } = found;
-  const { entry, job } = place;
-  const [order, state] = [storedOrderOf(keys, entry), stateOf(keys, entry.key)];
+  const { job, order, record, readAt: revision } = place;
   const ended = timelineOf(await readRows(present.at(revision), { id, order }))
     .filter(({ child, children }) => (child ?? children) === undefined)
     .filter((line) => line.state !== 'waiting' && line.state !== 'retrying')
     .map(({ kind, name }) => `${kind} ${name}`);
-  const hasBegun = state === 'running' || runsOf(job) > 0;
-  const phase = state === 'failed' ? entry.modRevision : hasBegun || job.dueMs;
-  const facts = JSON.stringify([claim.createRevision, job.name, job.data, phase, ended.sort()]);
+  const hasBegun = record.state === 'running' || record.losses > 0 || runsOf(job) > 0;
+  const phase = isFailed(place) ? place.revision : hasBegun || job.dueMs;
+  const facts = JSON.stringify([order, job.name, job.json, phase, ended.sort()]);
   const rowsStay = (['steps', 'waits', 'events'] as const).map((section): Condition => {
     const prefix = keys.checkpointsOf(id, order, section);
     return { key: { prefix }, is: 'less', modRevision: revision + 1 };
   });
   const stamp = createHash('sha256').update(facts).digest('hex');
-  return { stamp, conditions: [fenceOf({ entry }), ...rowsStay] };
+  return { stamp, conditions: [fenceOf(place), ...rowsStay] };
 }
 
 /** The first commit of this store needs the job's stamp to be `stamp`, or it throws `refusal()`. */
@@ -51,10 +51,10 @@ export function ifStamped(
 ): QueueStore {
   let hasCommitted = false;
   return {
-    range: (span, options) => store.range(span, options),
-    scan: (span, options) => store.scan(span, options),
+    ...forwarding(store),
     async txn(request, options) {
-      if (hasCommitted) return await store.txn(request, options);
+      const isRead = queuePartOf(request.success?.[0] ?? { txn: {} })?.type === 'readJobs';
+      if (hasCommitted || isRead) return await store.txn(request, options);
       const present = await stampJob(store, keys, id);
       if (present.stamp !== stamp) throw refusal();
       const compares = [...(request.compares ?? []), ...present.conditions];
@@ -71,39 +71,33 @@ export async function previewRevision(
   keys: Keys,
   calls: CallOptions = {},
 ): Promise<number> {
-  return (await store.range(keys.paused, { ...calls, countOnly: true })).revision;
+  return (await new Access(store, keys, calls).look()).revision;
 }
 
-/** A store whose scans omit the jobs that have arrived, moved or got an event after `revision`. */
+/** A store whose lists omit the jobs that have arrived, moved or got an event after `revision`. */
 export function unchangedSince(store: QueueStore, keys: Keys, revision: number): QueueStore {
-  const pending = [keys.ready, keys.lines, keys.later];
-  const folders = [...pending, keys.idle, keys.failed, keys.id('')];
+  const queue = new Access(store, keys, {});
+  const hasKey = async (prefix: string, minModRevision = 0): Promise<boolean> =>
+    (await queue.range({ prefix }, { limit: 1, keysOnly: true, minModRevision })).entries.length >
+    0;
+  /** Each page asks once. */
+  let rows = { readAt: -1, exist: false };
   return {
-    range: (span, options) => store.range(span, options),
-    txn: (request, options) => store.txn(request, options),
+    ...accepting(store, async ({ job, order, record, readAt }) => {
+      if (record.revision > revision || !isPending(record)) return record.revision <= revision;
+      if (rows.readAt !== readAt) rows = { readAt, exist: await hasKey(keys.checkpoints) };
+      // An event does not always move its job.
+      const events = keys.checkpointsOf(job.id, order, 'events');
+      return !rows.exist || !(await hasKey(events, revision + 1));
+    }),
     async *scan(span, options) {
-      if (!folders.includes(span.prefix)) return yield* store.scan(span, options);
-      const queue = new Access(store, keys, options);
-      const mayHaveEvents =
-        pending.includes(span.prefix) &&
-        (await queue.range({ prefix: keys.checkpoints }, { limit: 1, keysOnly: true })).count > 0;
+      if (span.prefix !== keys.idle) return yield* store.scan(span, options);
       let left = options.limit;
-      for await (const entry of store.scan(span, { ...options, limit: Number.MAX_SAFE_INTEGER })) {
-        if (entry.modRevision > revision) continue;
-        if (mayHaveEvents && (await hasEventAfter(queue, entry, revision))) continue;
-        yield entry;
+      for await (const mark of store.scan(span, { ...options, limit: Number.MAX_SAFE_INTEGER })) {
+        if (mark.modRevision > revision) continue;
+        yield mark;
         if (--left === 0) return;
       }
     },
   };
-}
-
-/** An event does not always move its job. */
-async function hasEventAfter(queue: Access, entry: Entry, revision: number): Promise<boolean> {
-  const job = ifReadable(() => jobOf(queue.keys, entry));
-  if (job === null) return false;
-  const events = queue.keys.checkpointsOf(job.id, orderOf(entry.key), 'events');
-  for await (const { modRevision } of queue.scan(events, { keysOnly: true }))
-    if (modRevision > revision) return true;
-  return false;
 }

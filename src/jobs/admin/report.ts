@@ -1,8 +1,7 @@
 import type { CallOptions } from '../../client/index.ts';
 import { ifReadable, type Keys, scheduleOf } from '../format/index.ts';
-import { dueKeyOf } from '../producer/schedules.ts';
-import { Access, type QueueStore } from '../records/lookup.ts';
-import { countDue, doneAmong, examineQueue, type QueueCounts } from './counts.ts';
+import { Access, type QueueStore } from '../records/access.ts';
+import { countDue, examineQueue, type QueueCounts } from './counts.ts';
 import type { LongRun } from './runs.ts';
 
 /* One judgement of a queue for the command, the dashboard and the metrics. */
@@ -32,6 +31,8 @@ export interface RunReport extends Pick<LongRun, 'id' | 'group' | 'behind'> {
 }
 
 export interface QueueReport extends QueueCounts {
+  /** The done jobs within their `keepMs`. */
+  readonly done: number;
   readonly isPaused: boolean;
   /** The wait so far of the oldest job that could run; null for none. */
   readonly oldestMs: number | null;
@@ -98,8 +99,9 @@ export async function reportOn(
   const lateMs = Date.now() - allowedDelayMs(summary);
   return {
     ...{ ...summary, longestRun, blockingRun, blockage, backlog, oldestMs, unattended, troubles },
-    schedules: await queue.count({ prefix: keys.schedules }),
-    overdueSchedules: overdueMs === null ? 0 : await countDue(queue, keys.dueSchedules, lateMs),
+    done: found.done,
+    schedules: found.schedules,
+    overdueSchedules: overdueMs === null ? 0 : await countDue(queue, lateMs),
     overdueMs,
     missingHandler: isPaused ? null : found.missingHandler,
     waitsForRoom: found.waitsForRoom,
@@ -128,7 +130,7 @@ export async function reportOnSchedules(
   const queue = new Access(store, keys, calls);
   const found = new Map<string, ScheduleReport>();
   for await (const { key } of queue.scan(keys.dueSchedules, { keysOnly: true, limit })) {
-    const id = key.slice(dueKeyOf(keys, '', 0).length);
+    const id = key.slice(keys.dueAt(0).length);
     const entry = await queue.get(keys.schedules + id);
     const stored = entry && ifReadable(() => scheduleOf(keys, entry));
     if (!stored) continue;
@@ -138,16 +140,6 @@ export async function reportOnSchedules(
     found.set(id, { id, name, cron, timezone, everyMs, nextMs, overdueMs });
   }
   return [...found.values()];
-}
-
-/** The done jobs within their `keepMs`. It counts all ids, and is inexact while jobs are added. */
-export async function countDone(
-  store: QueueStore,
-  keys: Keys,
-  counts: QueueCounts,
-  calls: CallOptions,
-): Promise<number> {
-  return doneAmong(await new Access(store, keys, calls).count({ prefix: keys.id('') }), counts);
 }
 
 function runReport(run: LongRun | null): RunReport | null {

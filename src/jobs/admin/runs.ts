@@ -1,17 +1,31 @@
-import type { Entry } from '../../client/index.ts';
-import { jobOf, longRunsOf, orderOf, type StoredRun } from '../format/index.ts';
-import { givenGroup } from '../records/lanes.ts';
+import { JOB_LIMITS } from '../../api/index.ts';
+import {
+  idBytes,
+  idOf,
+  type Located,
+  longRunsOf,
+  type StoredRun,
+  textIn,
+  workerNameOf,
+} from '../format/index.ts';
 import {
   type Access,
   EXAMINED_KEYS_MAX,
   KEYS_PER_READ,
   LISTED_CHARACTERS_MAX,
+  lengthsOf,
   SAMPLE_SIZE,
-  workerOf,
-} from '../records/lookup.ts';
-import type { Survey } from './woken.ts';
+} from '../records/access.ts';
 
 /* Reads the workers' records of their long runs. */
+
+/** One examination of a queue. */
+export interface Survey {
+  readonly queue: Access;
+  readonly nowMs: number;
+  /** Runs a reader of stored data. Null if that data is unreadable and may be skipped. */
+  readonly tolerate: <T>(read: () => T) => T | null;
+}
 
 /** An attempt of a step that has lasted for some seconds. */
 export interface RunningStep {
@@ -40,17 +54,17 @@ export interface LongRun extends RunningFields {
 
 export const NOT_RUNNING: RunningFields = { runningSince: null, runningSteps: [] };
 
-/** Returns a function that takes a key below `taken`. It reads each worker's record once. */
-export function runReader(queue: Access): (taken: Entry) => Promise<RunningFields> {
+/** Returns a function that takes a running job. It reads each worker's record once. */
+export function runReader(queue: Access): (taken: Located) => Promise<RunningFields> {
   const { keys } = queue;
   const byWorker = new Map<string, readonly StoredRun[] | null>();
-  return async ({ key, modRevision }) => {
-    const worker = workerOf(keys, key);
+  return async ({ job, record }) => {
+    const worker = workerNameOf(record.lease);
     if (!byWorker.has(worker))
       byWorker.set(worker, await queue.read(keys.longRuns + worker, longRunsOf));
     const run = byWorker
       .get(worker)
-      ?.find(({ order, revision }) => order === orderOf(key) && revision === modRevision);
+      ?.find(({ id, revision }) => id === job.id && revision === record.revision);
     return run === undefined ? NOT_RUNNING : shownRun(run);
   };
 }
@@ -60,19 +74,13 @@ export async function longestRuns(
   survey: Survey,
   hasWaiting: boolean,
 ): Promise<{ longestRun: LongRun | null; blockingRun: LongRun | null; waitsForRoom: boolean }> {
-  const { queue, tolerate } = survey;
-  const { keys } = queue;
   const oldest = await oldestRuns(survey);
   const waitsForRoom = oldest.some(({ run }) => run.waitsForRoom);
   let longestRun: LongRun | null = null;
-  for (const { key, run } of oldest) {
-    const entry = await queue.get(key);
-    const job = entry?.modRevision === run.revision ? tolerate(() => jobOf(keys, entry)) : null;
-    if (job === null) continue;
-    const { id, group } = job;
-    const behind =
-      group === null || !hasWaiting ? 0 : await queue.count({ prefix: keys.line(group) });
-    const found = { id, group: givenGroup(job), ...shownRun(run), behind };
+  for (const { group, run } of oldest) {
+    const line = hasWaiting && group.length > 0 ? { list: 'waiting' as const, group } : null;
+    const behind = line === null ? 0 : lengthsOf(await survey.queue.look(line)).waiting;
+    const found = { id: run.id, group: textIn(group) || null, ...shownRun(run), behind };
     longestRun ??= found;
     if (behind > 0) return { longestRun, blockingRun: found, waitsForRoom };
     if (!hasWaiting) break;
@@ -81,26 +89,25 @@ export async function longestRuns(
 }
 
 /** The oldest first. A record keeps ended runs for any time, and they must not displace others. */
-async function oldestRuns({ queue, tolerate }: Survey): Promise<{ key: string; run: StoredRun }[]> {
+async function oldestRuns({ queue, tolerate }: Survey) {
   const { keys } = queue;
-  const oldest: { key: string; run: StoredRun }[] = [];
-  let [characters, keysLeft] = [0, EXAMINED_KEYS_MAX];
+  const oldest: { group: Uint8Array; run: StoredRun }[] = [];
+  let [characters, examined] = [0, 0];
   for await (const record of queue.scan(keys.longRuns, { limit: KEYS_PER_READ })) {
-    const prefix = keys.takenBy(record.key.slice(keys.longRuns.length));
     const latestMs = oldest[SAMPLE_SIZE - 1]?.run.sinceMs ?? Infinity;
     const runs = tolerate(() => longRunsOf(keys, record)) ?? [];
-    const older = new Map(
-      runs.flatMap((run) => (run.sinceMs < latestMs ? [[prefix + run.order, run] as const] : [])),
-    );
-    const taken = older.size === 0 ? [] : queue.scan(prefix, { keysOnly: true, limit: keysLeft });
-    for await (const { key, modRevision } of taken) {
-      const run = older.get(prefix + orderOf(key));
-      if (run?.revision === modRevision) oldest.push({ key, run });
-      keysLeft--;
+    const older = runs.filter(({ sinceMs }) => sinceMs < latestMs).slice(0, JOB_LIMITS.movesMax);
+    const ids = older.map(({ id }) => idBytes(id));
+    const { jobs = [] } = ids.length === 0 ? {} : await queue.look({ ids, isBrief: true });
+    const byId = new Map(jobs.map((job) => [idOf(job), job]));
+    for (const run of older) {
+      const job = byId.get(run.id);
+      if (job?.revision === run.revision) oldest.push({ group: job.group, run });
     }
+    examined += ids.length;
     oldest.sort((a, b) => a.run.sinceMs - b.run.sinceMs).splice(SAMPLE_SIZE);
     characters += record.value.length;
-    if (characters >= LISTED_CHARACTERS_MAX || keysLeft === 0) break;
+    if (characters >= LISTED_CHARACTERS_MAX || examined >= EXAMINED_KEYS_MAX) break;
   }
   return oldest;
 }

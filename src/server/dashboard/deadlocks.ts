@@ -1,23 +1,24 @@
-import type { Entry } from '../../client/index.ts';
+import { afterGroup, type JobRecord } from '../../api/index.ts';
 import type { Deadlock, GroupWait, JobLink } from '../../dashboard/index.ts';
 import {
-  afterFolder,
+  bytesOf,
   callOf,
   ifReadable,
-  jobOf,
+  isPending,
   Keys,
-  orderOf,
+  locate,
+  orderedGroupOf,
   type StoredJob,
-  unescaped,
+  textIn,
 } from '../../jobs/format/index.ts';
 import {
   Access,
-  findJob,
   type Group,
   type LinedJob,
   type QueueStore,
   searchLinesWith,
 } from '../../jobs/index.ts';
+import { EMPTY_BYTES } from '../../lib/index.ts';
 import type { NamedReport } from '../queues/backlogs.ts';
 import { ifAllowed } from './job-rows.ts';
 import { DASHBOARD_LIMITS as LIMITS } from './limits.ts';
@@ -94,27 +95,18 @@ class Lines {
     this.#keys = keys;
     this.#lineMax = limits.lineMax;
     this.#rowsLeft = limits.rowsMax;
-    this.#store = {
-      ...store,
-      range: (span, options) => {
-        this.#rowsLeft -= LIMITS.deadlockRowsPerRead;
-        return store.range(span, options);
-      },
-      scan: (span, options) => this.#scan(store, span, options),
-    };
+    this.#store = store;
   }
 
   /** The queue's groups that have a line. */
   async *groups(): AsyncGenerator<string> {
-    const prefix = this.#keys.lines;
-    for (let from: string | null = prefix; from !== null;) {
-      const first = this.#store.scan({ prefix, from }, { limit: 1, keysOnly: true });
-      from = null;
-      for await (const { key } of first) {
-        const [stored = ''] = key.slice(prefix.length).split('/');
-        from = afterFolder(`${prefix}${stored}/`);
-        yield unescaped(stored);
-      }
+    const queue = new Access(this.#store, this.#keys, {});
+    for (let after: Uint8Array = EMPTY_BYTES; this.#rowsLeft > 0;) {
+      this.#rowsLeft -= LIMITS.deadlockRowsPerRead + 1;
+      const [first] = (await queue.look({ list: 'waiting', after, limit: 1, isBrief: true })).jobs;
+      if (first === undefined) return;
+      after = afterGroup(first.group);
+      yield textIn(first.group);
     }
   }
 
@@ -128,16 +120,16 @@ class Lines {
       const cycle = [closing];
       let held = line;
       for (let next: typeof blocker | null = blocker; next !== null; next = next.behind) {
-        const wait = this.#waits.get(next.key)?.get(held);
+        const wait = this.#waits.get(next.address.id)?.get(held);
         if (wait !== undefined) cycle.push(wait);
-        held = next.key;
+        held = next.address.id;
       }
       return cycle;
     }
     return null;
   }
 
-  /** The search returns the `key` of each blocker, so it is the line's key in `#waits`. */
+  /** The search returns the address of each blocker, so its `id` is the line's key in `#waits`. */
   async *#read(line: Group): AsyncGenerator<LinedJob> {
     const key = JSON.stringify(line);
     const waits =
@@ -145,19 +137,18 @@ class Lines {
     this.#waits.set(key, waits);
     for (const { job, group } of this.#rowsLeft > 0 ? waits.values() : []) {
       this.#rowsLeft--;
-      yield { key, parent: { id: job.id, groups: [[job.queue, group]] } };
+      yield {
+        address: { queue: line[0], id: key },
+        parent: { id: job.id, groups: [[job.queue, group]] },
+      };
     }
   }
 
   async #waitsFor([queue, childGroup]: Group): Promise<Map<string, GroupWait>> {
     const own = this.#keys.sibling(queue);
-    const prefix = own.line(childGroup);
     const waits = new Map<string, GroupWait>();
-    const entries = this.#store.scan({ prefix, from: prefix }, { limit: this.#lineMax });
-    let count = 0;
-    for await (const entry of entries) {
-      this.hasLongLine ||= ++count === this.#lineMax;
-      const job = ifReadable(() => jobOf(own, entry));
+    for await (const record of this.#line(own, childGroup)) {
+      const job = ifReadable(() => locate(own, record).job);
       if (job?.parent?.groups === undefined) continue;
       for (const holder of await this.#holdersFrom(job.parent)) {
         const held = JSON.stringify([holder.job.queue, holder.group]);
@@ -177,33 +168,31 @@ class Lines {
     const holders: Holder[] = [];
     this.#holders.set(name, holders);
     const own = this.#keys.sibling(queue);
-    const found = await ifAllowed(() => findJob(new Access(this.#store, own, {}), id));
-    if (found?.place == null || found.status.state !== 'pending') return holders;
-    const { entry, job } = found.place;
+    this.#rowsLeft -= 2 * LIMITS.deadlockRowsPerRead;
+    const found = await ifAllowed(() => new Access(this.#store, own, {}).find(id));
+    if (found === null || !isPending(found.record)) return holders;
     // Another order means a later job with the same id. A retried job may be in a line itself.
-    if (orderOf(entry.key) !== order || entry.key.startsWith(own.lines)) return holders;
-    const link = { queue, id };
-    if (job.group !== null && job.limit === undefined)
-      holders.push({ job: link, group: job.group, between: [] });
+    if (found.order !== order || found.record.state === 'waiting') return holders;
+    const [{ job }, link, group] = [found, { queue, id }, orderedGroupOf(found.job)];
+    if (group !== null) holders.push({ job: link, group, between: [] });
     for (const above of job.parent?.groups ? await this.#holdersFrom(job.parent) : [])
       holders.push({ ...above, between: [link, ...above.between] });
     return holders;
   }
 
-  async *#scan(
-    store: QueueStore,
-    ...[{ prefix, from }, options]: Parameters<QueueStore['scan']>
-  ): AsyncGenerator<Entry> {
-    for (let left = options.limit; left > 0 && this.#rowsLeft > 0;) {
+  async *#line(keys: Keys, group: string): AsyncGenerator<JobRecord> {
+    const queue = new Access(this.#store, keys, {});
+    let after: Uint8Array = EMPTY_BYTES;
+    for (let left = this.#lineMax; this.#rowsLeft > 0;) {
       const limit = Math.min(left, PAGE_JOBS);
-      const before = left;
+      const page = await queue.look({ list: 'waiting', group: bytesOf(group), after, limit });
       this.#rowsLeft -= LIMITS.deadlockRowsPerRead;
-      for await (const entry of store.scan({ prefix, from }, { ...options, limit })) {
-        this.#rowsLeft -= 1 + entry.value.length / LIMITS.deadlockCharactersPerRow;
-        [from, left] = [`${entry.key}\0`, left - 1];
-        yield entry;
-      }
-      if (before - left < limit) return;
+      for (const { body, data } of page.jobs)
+        this.#rowsLeft -= 1 + (body.length + data.length) / LIMITS.deadlockCharactersPerRow;
+      yield* page.jobs;
+      [after, left] = [page.next, left - page.jobs.length];
+      this.hasLongLine ||= after.length > 0 && left === 0;
+      if (after.length === 0 || left === 0) return;
     }
   }
 }

@@ -1,14 +1,5 @@
-import type { Entry } from '../../client/index.ts';
 import type { FailedChild, FailedChildren, JobLink } from '../../dashboard/index.ts';
-import {
-  failureOf,
-  fanOutKeys,
-  fanOutOf,
-  type Keys,
-  orderOf,
-  statusOf,
-  storedEventOf,
-} from '../../jobs/format/index.ts';
+import { fanOutKeys, fanOutOf, type Keys, storedEventOf } from '../../jobs/format/index.ts';
 import { Access, type JobDetails, type QueueStore } from '../../jobs/index.ts';
 import { clipped, ifAllowed } from './job-rows.ts';
 import { DASHBOARD_LIMITS as LIMITS } from './limits.ts';
@@ -18,15 +9,13 @@ import { DASHBOARD_LIMITS as LIMITS } from './limits.ts';
 type Found = Omit<FailedChild, 'state' | 'error'>;
 type Parent = { readonly id: string; readonly order: string };
 
-/** `entry` holds the job. An ended job has none, and its history names only single children. */
+/** An ended job has no `order`, and its history names only single children. */
 export async function failedChildrenOf(
   store: QueueStore,
   keys: Keys,
   job: JobDetails,
-  entry: Entry | undefined,
+  order: string | undefined,
 ): Promise<FailedChildren> {
-  const isFailed = entry?.key.startsWith(keys.failed);
-  const order = entry && (isFailed ? failureOf(keys, entry).order : orderOf(entry.key));
   const parent = order === undefined ? null : { id: job.id, order };
   const rows: FailedChild[] = [];
   let examined = 0;
@@ -97,9 +86,8 @@ async function presentState(
 ): Promise<Pick<FailedChild, 'state' | 'error'>> {
   const own = keys.sibling(queue);
   const known = await ifAllowed(async () => {
-    const [entry] = (await store.range(own.id(id), {})).entries;
-    if (entry === undefined) return { state: 'gone', error: null } as const;
-    const status = statusOf(own, entry);
+    const status = await new Access(store, own, {}).status(id);
+    if (status === null) return { state: 'gone', error: null } as const;
     const error =
       status.state === 'failed' ? clipped(status.error, LIMITS.jobExcerptCharacters) : null;
     return { state: status.state, error };

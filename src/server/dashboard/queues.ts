@@ -17,12 +17,13 @@ import {
   discardAllJobs,
   discardJob,
   explainLeft,
-  findJob,
+  explainUnconverted,
   forecastRetry,
   groupFailures,
   ifStamped,
   inspectJob,
   isNewestCursor,
+  isUnconverted,
   JOB_STATES,
   Keys,
   listJobs,
@@ -64,7 +65,7 @@ export async function listQueues(asked: Asked): Promise<Queues> {
   const reader = new Reader(asked.seen, asked.sources);
   const parts = partsOf(asked);
   const below = await namespacesBelow(asked, reader);
-  const { rows, hasMore } = await surveyQueues(
+  const { rows, unconverted, hasMore } = await surveyQueues(
     {
       ...parts,
       member: asked.sources.member,
@@ -82,7 +83,10 @@ export async function listQueues(asked: Asked): Promise<Queues> {
     const deadlock = await deadlockIn(store, row, share).catch(explain);
     shown.push({ ...row, deadlock, key: base64(namespace) });
   }
-  return { rows: shown, hasMore: hasMore || !below.isWhole };
+  const notes = unconverted
+    .slice(0, rowsMax)
+    .map(({ namespace, text }) => ({ prefix: utf8String(namespace) ?? '', text }));
+  return { rows: shown, unconverted: notes, hasMore: hasMore || !below.isWhole };
 }
 
 async function namespacesBelow(
@@ -111,9 +115,8 @@ export function listJobsOfState(asked: Asked): Promise<Jobs> {
     const points = backlogs.follow(namespace, keys);
     const filter = state === 'failed' ? filterOf(asked) : null;
     const [reader, page] = [new Reader(seen, sources), pageOf(asked, rowsMax)];
-    const { backlog, delayed, failed, done } = queue;
     // Done jobs share their prefix with the ids of all others.
-    const sorted = state === 'failed' ? failed : backlog + delayed + failed + done;
+    const sorted = state === 'failed' ? queue.failed : queue.done;
     const isNewestFirst =
       request.flag('isNewestFirst') &&
       (state === 'failed' || state === 'done') &&
@@ -140,8 +143,9 @@ export function showJob(asked: Asked): Promise<{ job: JobDetail | null }> {
     const job = await inspectJob(store, keys, id, {});
     if (job === null) return { job };
     const [shown = job] = await withProgress(store, keys, [job], {});
-    const place = (await findJob(new Access(store, keys, {}), job.id))?.place ?? null;
-    const failedChildren = await failedChildrenOf(store, keys, job, place?.entry);
+    const found = await new Access(store, keys, {}).find(job.id);
+    const place = found?.record.state === 'done' ? null : found;
+    const failedChildren = await failedChildrenOf(store, keys, job, place?.order);
     const isPending = place !== null && job.state !== 'failed';
     const deadlock = isPending ? await deadlockAround(store, keys, place.job) : null;
     return { job: { ...detailOf(shown), stamp, failedChildren, deadlock } };
@@ -251,7 +255,7 @@ export function changeQueue(asked: Asked): Promise<Done> {
       const states = CLEARED_STATES.filter((state) => asked.request.flag(state));
       return { text: `${jobsAre(await clearJobs(store, keys, states, {}))} deleted.` };
     }
-    const chosen = withError(store, keys, filterOf(asked));
+    const chosen = withError(store, filterOf(asked));
     if (type === 'discardAll')
       return { text: `${jobsAre(await discardAllJobs(chosen, keys, {}))} discarded.` };
     const options = retryOptionsOf(asked, type === 'forceRetryAll');
@@ -307,7 +311,11 @@ function fullKey({ request }: Asked, key: string): Uint8Array {
 function inQueue<T>(asked: Asked, run: (store: QueueStore, keys: Keys) => Promise<T>): Promise<T> {
   const name = asked.request.text('name');
   if (name === '') throw new GrpcError('INVALID_ARGUMENT', 'name must not be empty');
-  return run(queueStoreOf(partsOf(asked)), new Keys(name)).catch(explain);
+  const keys = new Keys(name);
+  return run(queueStoreOf(partsOf(asked)), keys).catch((error: unknown) => {
+    if (isUnconverted(error)) throw refused(explainUnconverted(keys, error).message);
+    return explain(error);
+  });
 }
 
 function partsOf({ seen: { service }, request, sources, paced, call }: Asked): StoreParts {

@@ -13,6 +13,8 @@ const SEEKS_MAX = 10_000;
 
 export interface Census {
   readonly queues: readonly (NamedReport & { readonly prefix: string })[];
+  /** The number of queues that have no figures before their conversion. */
+  readonly unconverted?: number;
   /** False if some queues were not examined. */
   readonly isWhole: boolean;
 }
@@ -50,7 +52,8 @@ export async function takeCensus(
       prefixes.map((prefix) => utf8Bytes(prefix)),
     );
     const queues = survey.rows.map((row) => ({ ...row, prefix: utf8String(row.namespace) ?? '' }));
-    return { queues, isWhole: found.isWhole && !survey.hasMore };
+    const unconverted = survey.unconverted.length;
+    return { queues, unconverted, isWhole: found.isWhole && !survey.hasMore && unconverted === 0 };
   } catch (error) {
     // The member is stopping or overloaded.
     if (!(error instanceof KvError)) throw error;

@@ -70,7 +70,10 @@ export function rationed<T>(clock: Clock, take: () => Promise<T>): () => Promise
 }
 
 /** Queues after the first `namedMax` are added up, so their alerts still fire. */
-export function textOf({ queues, isWhole }: Census, namedMax: number): Promise<string> {
+export function textOf(
+  { queues, unconverted = 0, isWhole }: Census,
+  namedMax: number,
+): Promise<string> {
   const registry = new Registry();
   const gauge = (name: string, help: string, labelNames = ['prefix', 'queue']): Gauge =>
     new Gauge({ name: `quorate_queue_${name}`, help, labelNames, registers: [registry] });
@@ -79,13 +82,14 @@ export function textOf({ queues, isWhole }: Census, namedMax: number): Promise<s
   const paused = gauge('paused', 'Paused queues.');
   const unattended = gauge('jobs_without_worker', 'Jobs that could run, but have no worker.');
   const oldest = gauge('oldest_waiting_seconds', 'Wait of the oldest job that could run.');
-  const due = gauge('jobs_due', 'Delayed jobs and schedules whose time or event has come.');
+  const due = gauge('jobs_due', 'Delayed jobs and schedules whose time has come.');
   const done = gauge('jobs_done_kept', 'Done jobs that are still within their keepMs.');
   const longest = gauge('longest_run_seconds', 'Duration of the longest run in progress.');
   const blocking = gauge('blocking_run_seconds', 'The same for runs that their group waits for.');
   const schedules = gauge('schedules', 'Stored schedules.');
   const overdue = gauge('schedule_overdue_seconds', 'Delay of the most overdue schedule.');
   gauge('census_complete', '1 if these metrics cover all queues.', []).set(Number(isWhole));
+  gauge('unconverted', 'Queues that have no figures before their conversion.', []).set(unconverted);
   const series = [
     ...queues.slice(0, namedMax).map((one) => ({ prefix: one.prefix, queue: one.name, of: [one] })),
     { prefix: '', queue: '', of: queues.slice(namedMax) },

@@ -1,10 +1,4 @@
-import {
-  countDone,
-  type Keys,
-  type QueueReport,
-  type QueueStore,
-  reportOn,
-} from '../../jobs/index.ts';
+import { type Keys, type QueueReport, type QueueStore, reportOn } from '../../jobs/index.ts';
 
 /*
  * Remembers the recent figures of queues for the dashboard's plots. It has no timer: a scrape of
@@ -18,8 +12,6 @@ const LIMITS = {
   stepMs: 5_000,
   coarseStepMs: 30_000,
   fineMs: 300_000,
-  /** Counting done jobs reads the key of each, so a large count is reused for a while. */
-  restMsPerDoneJob: 0.1,
 };
 
 export type BacklogPoint = readonly [
@@ -30,12 +22,10 @@ export type BacklogPoint = readonly [
   done: number,
 ];
 
-export type NamedReport = QueueReport & { readonly name: string; readonly done: number };
+export type NamedReport = QueueReport & { readonly name: string };
 
 interface History {
   points: BacklogPoint[];
-  done: number;
-  countedMs: number;
 }
 
 const byMember = new WeakMap<object, Backlogs>();
@@ -55,14 +45,9 @@ export class Backlogs {
   async look(store: QueueStore, namespace: Uint8Array, keys: Keys): Promise<NamedReport> {
     const report = await reportOn(store, keys, {});
     const history = this.#historyOf(idOf(namespace, keys));
-    const nowMs = Date.now();
-    if (Math.abs(nowMs - history.countedMs) >= history.done * LIMITS.restMsPerDoneJob) {
-      history.done = await countDone(store, keys, report, {});
-      history.countedMs = nowMs;
-    }
-    const { backlog, running, failed } = report;
-    history.points = withPoint(history.points, [nowMs, backlog, running, failed, history.done]);
-    return { name: keys.name, ...report, done: history.done };
+    const { backlog, running, failed, done } = report;
+    history.points = withPoint(history.points, [Date.now(), backlog, running, failed, done]);
+    return { name: keys.name, ...report };
   }
 
   /** The points of a queue, the oldest first. From now on it has room, at another's expense. */
@@ -77,7 +62,7 @@ export class Backlogs {
   }
 
   #historyOf(id: string): History {
-    const history = this.#histories.get(id) ?? { points: [], done: 0, countedMs: 0 };
+    const history = this.#histories.get(id) ?? { points: [] };
     if (this.#histories.has(id)) return history;
     for (const [other, { points }] of this.#histories) {
       const [lastMs = Infinity] = points.at(-1) ?? [];

@@ -3,6 +3,7 @@ import {
   decodeAnswer,
   encodeCommand,
   hasTtl,
+  isReadTxn,
   KvError,
   type KvService,
   type Operation,
@@ -15,7 +16,13 @@ import {
   within,
 } from '../../api/index.ts';
 import type { RangeOptions, Span } from '../../client/index.ts';
-import { randomLeaseId, rangeOf, rangeOutcomeOf, txnOf } from '../../client/internal.ts';
+import {
+  randomLeaseId,
+  rangeOf,
+  rangeOutcomeOf,
+  stepOutcomeOf,
+  txnOf,
+} from '../../client/internal.ts';
 import type { Random, Work } from '../../io/index.ts';
 import type { QueueStore } from '../../jobs/index.ts';
 import { asStep, assert } from '../../lib/index.ts';
@@ -51,27 +58,35 @@ export function queueStoreOf(parts: StoreParts): QueueStore {
     async txn(wanted) {
       const txn = txnOf(wanted, 'text');
       const success = await Promise.all(txn.success.map((step) => withLease(parts, step)));
-      const answer = await execute(parts, within({ ...txn, success }, parts.namespace));
+      const whole = within({ ...txn, success }, parts.namespace);
+      const answer = await (isReadTxn(whole)
+        ? ask(parts, { query: whole })
+        : execute(parts, whole));
       assert(answer.type === 'txn', 'a transaction got another answer');
-      return answer;
+      const results = answer.results.map((result) => stepOutcomeOf(result, 'text'));
+      return { ...answer, results, seq: 0 };
     },
   };
 }
 
 /** With a limit it reads one page, which does not count the rest of the span. */
 async function read(parts: StoreParts, span: Span, options: RangeOptions): Promise<RangeResult> {
-  const { service, namespace, paced, call } = parts;
-  const range = rangeWithin(rangeOf(span, options), namespace);
+  const { namespace } = parts;
+  const query = rangeWithin(rangeOf(span, options), namespace);
   const page = options.limit !== undefined;
-  const query: Query = { serializable: true, call, query: range, ...(page && { page }) };
-  const refusal = validateQuery(query);
-  if (refusal !== null) throw new KvError(refusal.code, refusal.message);
-  const reply = Promise.withResolvers<Uint8Array>();
-  await paced(asStep(() => void service.read(query, reply.resolve)));
-  const answer = answerOf(await reply.promise);
+  const answer = await ask(parts, { query, ...(page && { page }) });
   assert(answer.type === 'range', 'a range got another answer');
   const kvs = answer.kvs.map((kv) => ({ ...kv, key: kv.key.subarray(namespace.length) }));
   return { ...answer, kvs };
+}
+
+async function ask(parts: StoreParts, asked: Pick<Query, 'query' | 'page'>): Promise<Answer> {
+  const query: Query = { serializable: true, call: parts.call, ...asked };
+  const refusal = validateQuery(query);
+  if (refusal !== null) throw new KvError(refusal.code, refusal.message);
+  const reply = Promise.withResolvers<Uint8Array>();
+  await parts.paced(asStep(() => void parts.service.read(query, reply.resolve)));
+  return answerOf(await reply.promise);
 }
 
 async function withLease(parts: StoreParts, step: TxnOperation): Promise<TxnOperation> {
