@@ -22,8 +22,6 @@ export interface WatchedQueue {
   readonly what: string;
   /** The prefix of its keys, without a namespace. */
   readonly root: string;
-  /** A put below this prefix sends an event. The job's id and the event's name follow. */
-  readonly notices: string;
   summary(): Promise<Record<'ready' | 'running' | 'delayed', number> & { isPaused: boolean }>;
   list(
     state: 'ready' | 'running' | 'delayed',

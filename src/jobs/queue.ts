@@ -31,9 +31,10 @@ import {
   type ListOptions,
   listJobs,
 } from './admin/listing.ts';
-import { isNewestCursor } from './admin/newest.ts';
+import { isNewestCursor } from './admin/pages.ts';
 import { followMethods } from './follow/methods.ts';
-import { type JobStatus, Keys, statusOf } from './format/index.ts';
+import { type JobStatus, Keys } from './format/index.ts';
+import { converting } from './migration/index.ts';
 import { AddSource } from './producer/add-source.ts';
 import { type AddOptions, refuseIgnored } from './producer/options.ts';
 import type { AddOutcome } from './producer/producer.ts';
@@ -50,8 +51,8 @@ import {
 import { type SendOptions, type SendOutcome, sendEvent, sendEventIn } from './producer/send.ts';
 import { sharedProducer } from './producer/shared-producer.ts';
 import { keysIn } from './producer/tx-adds.ts';
+import { Access, callsOf, type JobState, limited, type QueueStore } from './records/access.ts';
 import { QUEUE_LIMITS } from './records/limits.ts';
-import { Access, callsOf, type JobState, limited, type QueueStore } from './records/lookup.ts';
 import { queueAddress } from './records/queue-object.ts';
 import { traceAdd } from './records/tracing.ts';
 import type { JobHandler, JobHandlers, QueueWorker, WorkOptions } from './run/context.ts';
@@ -97,7 +98,7 @@ export interface QueueOptions {
  * A queue whose jobs carry `Data` and return `Result`, both as JSON. The types are not checked.
  * `work` and `result` wait without a deadline. The other methods take `signal` and `timeoutMs`, as
  * calls of the clerk do; `add` and `schedule` take `timeoutMs` only beside `jobTimeoutMs`. In
- * `retryAll`, `clear`, `failed`, the calls for schedules, and an `add` with `deduplication`,
+ * `retryAll`, `clear`, `failed` and the calls for schedules,
  * that limit holds for each request.
  */
 export interface Queue<Data = unknown, Result = unknown, D extends ValueAs = 'text'> {
@@ -294,7 +295,7 @@ export function queue(owner: Clerk, name: string, options: QueueOptions = {}): Q
       const [data, given = {}] = rest;
       checkSend(keys, id, event, rest);
       const { tx } = given;
-      const store = limited(clerk, given);
+      const store = limited(converting(clerk, keys), given);
       if (tx === undefined)
         return await sendEvent(store, keys, { id, name: event, data }, callsOf(given));
       const into = { tx, keys: keysIn(clerk, keys, tx, 'send') };
@@ -303,11 +304,9 @@ export function queue(owner: Clerk, name: string, options: QueueOptions = {}): Q
       );
     },
     work(handlers, given = {}) {
-      const { what, root, notices } = keys;
-      const own = { ...context, keys, withProducer, kept: { keepMs, keepHistory } };
-      return runOutside(() =>
-        startWorker(own, { ...untyped, what, root, notices }, handlers, given),
-      );
+      const { what, root } = keys;
+      const own = { ...context, keys, kept: { keepMs, keepHistory } };
+      return runOutside(() => startWorker(own, { ...untyped, what, root }, handlers, given));
     },
     async schedule(id, entry) {
       const spec = specOf(entry);
@@ -372,7 +371,7 @@ type OperatorsMethods = Omit<Queue, 'add' | 'send' | 'work' | 'result' | 'schedu
 function operatorsMethods(clerk: Clerk, keys: Keys): OperatorsMethods {
   const storeFor = <T extends CallOptions>(method: string, given: T, rules: Rules<T>) => {
     checkOptions(`${keys.what}: ${method}`, given, rules);
-    return limited(clerk, given);
+    return limited(converting(clerk, keys), given);
   };
   const onQueue =
     <R>(
@@ -394,7 +393,7 @@ function operatorsMethods(clerk: Clerk, keys: Keys): OperatorsMethods {
     };
   const cancel = async (store: QueueStore, _: Keys, id: string, given: CancelOptions) =>
     given.children === true
-      ? (await cancelWithChildren(clerk, keys, id, given)).cancelled
+      ? (await cancelWithChildren(converting(clerk, keys), keys, id, given)).cancelled
       : await cancelJob(store, keys, id, given);
   return {
     counts: onQueue('counts', countJobs, COUNTS_RULES),
@@ -406,10 +405,7 @@ function operatorsMethods(clerk: Clerk, keys: Keys): OperatorsMethods {
     retry: onJob('retry', retryJob, RETRY_RULES),
     cancel: onJob('cancel', cancel, CANCEL_RULES),
     unschedule: onJob('unschedule', (_, ...given) => removeSchedule(clerk, ...given)),
-    status: onJob('status', async (_store, _keys, id, calls) => {
-      const entry = await clerk.getEntry(keys.id(id), calls);
-      return entry && statusOf(keys, entry);
-    }),
+    status: onJob('status', (store, _keys, id, calls) => new Access(store, keys, calls).status(id)),
     async reschedule(id, delayMs, given = {}) {
       check(`${keys.what}: reschedule: id`, id, NAME);
       const store = storeFor('reschedule', given, RESCHEDULE_RULES);
@@ -439,22 +435,23 @@ type BulkMethod = 'failed' | 'retryAll' | 'clear' | 'schedules';
 
 /** These take any number of jobs, so each of their requests has the whole time limit. */
 function bulkMethods(clerk: Clerk, keys: Keys): Pick<Queue, BulkMethod> {
+  const store = converting(clerk, keys);
   return {
     async failed(given = {}) {
       checkOptions(`${keys.what}: failed`, given, PAGE_RULES);
       const jobs: FailedJob[] = [];
       const limit = given.limit ?? QUEUE_LIMITS.listedJobs;
-      for await (const job of failedJobs(clerk, keys, { ...given, limit })) jobs.push(job);
+      for await (const job of failedJobs(store, keys, { ...given, limit })) jobs.push(job);
       return jobs;
     },
     async retryAll(given = {}) {
       checkOptions(`${keys.what}: retryAll`, given, RETRY_RULES);
-      return (await retryAllJobs(clerk, keys, given)).retried;
+      return (await retryAllJobs(store, keys, given)).retried;
     },
     async clear(state, given = {}) {
       check(`${keys.what}: clear: state`, state, CLEARED_STATE);
       checkOptions(`${keys.what}: clear`, given, CLEAR_RULES);
-      return await clearJobs(clerk, keys, [state].flat(), given);
+      return await clearJobs(store, keys, [state].flat(), given);
     },
     async schedules(given = {}) {
       checkOptions(`${keys.what}: schedules`, given, PAGE_RULES);

@@ -1,7 +1,8 @@
-import { KvError } from '../../api/index.ts';
-import type { CallOptions, Clerk, Watch, WatchEvent } from '../../client/index.ts';
+import { decodeJournal, KvError } from '../../api/index.ts';
+import type { CallOptions, Clerk, Watch } from '../../client/index.ts';
 import { InterruptibleGenerator } from '../../client/internal.ts';
 import { onAbort } from '../../io/index.ts';
+import { EMPTY_BYTES } from '../../lib/index.ts';
 import {
   checkOptions,
   hasCode,
@@ -10,8 +11,10 @@ import {
   SIGNAL,
   withoutTimeout,
 } from '../../work/index.ts';
-import { type JobStatus, type Keys, statusOf } from '../format/index.ts';
-import { revisionOf } from '../records/changes.ts';
+import { idOf, type JobStatus, type Keys } from '../format/index.ts';
+import { converting } from '../migration/index.ts';
+import { statusAfter } from '../producer/journal.ts';
+import { Access } from '../records/access.ts';
 
 /** Options of `watchJobs`. */
 export interface WatchJobsOptions {
@@ -25,7 +28,7 @@ export interface WatchJobsOptions {
   readonly signal?: AbortSignal;
 }
 
-/** One write of a job's status. A write can repeat the status, for example when the job wakes. */
+/** One change of a job's status. It can repeat the status, for example when the job is rescheduled. */
 export interface JobChange<Result = unknown> {
   readonly id: string;
   /** The answer of `status(id)` after that write. Null after a cancel, a discard or `keepMs`. */
@@ -47,7 +50,7 @@ export interface JobChanges<Result = unknown> {
 const BATCH = { changesMax: 100, bytesMax: 512 * 1024 };
 /**
  * Only a commit with more changes is split, because a listener cannot resume inside it. Such a
- * commit removes ids, as an expiry does, and it is harmless to get a removal twice.
+ * commit lets ids expire, or returns the jobs of a lost worker. It is harmless to get that twice.
  */
 const UNSPLIT_CHANGES_MAX = 126;
 
@@ -78,7 +81,7 @@ export async function watchStatuses(
     try {
       signal?.throwIfAborted();
       if (fromRevision === undefined) yield { revision: watch.nextRevision - 1, changes: [] };
-      yield* batchesOf(keys, watch);
+      yield* batchesOf(clerk, keys, watch);
     } catch (error) {
       explain(error);
     } finally {
@@ -87,13 +90,14 @@ export async function watchStatuses(
   });
 }
 
-async function open(clerk: Clerk, keys: Keys, options: WatchJobsOptions): Promise<Watch> {
+async function open(clerk: Clerk, keys: Keys, options: WatchJobsOptions): Promise<Watch<'bytes'>> {
   const calls = withoutTimeout(options.signal);
-  const prefix = keys.id('');
-  const { revision } = await clerk.range(prefix, { ...calls, countOnly: true });
+  const { revision } = await new Access(converting(clerk, keys), keys, calls).look({
+    statusOnly: true,
+  });
   const fromRevision =
     options.fromRevision === 'oldest'
-      ? await oldestRevision(clerk, prefix, calls)
+      ? await oldestRevision(clerk, keys.journal, calls)
       : (options.fromRevision ?? revision + 1);
   // A watch would wait for that revision, and skip all changes before it.
   if (options.fromRevision !== 'oldest' && fromRevision > revision + 1) {
@@ -101,7 +105,7 @@ async function open(clerk: Clerk, keys: Keys, options: WatchJobsOptions): Promis
     const advice = 'If the cluster was recreated, list the jobs, and watch without fromRevision';
     throw new KvError('FUTURE_REVISION', `${keys.what}: watchJobs: ${said}. ${advice}`);
   }
-  return await clerk.watch({ prefix }, { ...calls, fromRevision, progress: true });
+  return await clerk.watch(keys.journal, { ...calls, as: 'bytes', fromRevision, progress: true });
 }
 
 async function oldestRevision(clerk: Clerk, key: string, calls: CallOptions): Promise<number> {
@@ -115,74 +119,54 @@ async function oldestRevision(clerk: Clerk, key: string, calls: CallOptions): Pr
   }
 }
 
-/** Splits the events up to `last`. Each part has the revision up to which all have been given. */
-function* partsOf(events: readonly WatchEvent[], last: number) {
-  let part: WatchEvent[] = [];
-  let bytes = 0;
-  for (const [revision, commit] of commitsOf(events)) {
-    const ownBytes = commit.reduce((sum, event) => sum + bytesOf(event), 0);
-    const fits =
-      part.length + commit.length <= BATCH.changesMax && bytes + ownBytes <= BATCH.bytesMax;
-    if (!fits && part.length > 0) {
-      yield { revision: revision - 1, events: part };
-      [part, bytes] = [[], 0];
-    }
-    while (commit.length > UNSPLIT_CHANGES_MAX)
-      yield { revision: revision - 1, events: commit.splice(0, BATCH.changesMax) };
-    part = part.concat(commit);
-    bytes += ownBytes;
-  }
-  yield { revision: last, events: part };
-}
-
-function commitsOf(events: readonly WatchEvent[]): Map<number, WatchEvent[]> {
-  const commits = new Map<number, WatchEvent[]>();
-  for (const event of events) {
-    const revision = revisionOf([event]);
-    const commit = commits.get(revision) ?? [];
-    commit.push(event);
-    commits.set(revision, commit);
-  }
-  return commits;
-}
-
-function bytesOf(event: WatchEvent): number {
-  return Buffer.byteLength(event.type === 'put' ? event.entry.key + event.entry.value : event.key);
-}
-
-async function* batchesOf(keys: Keys, watch: Watch): AsyncGenerator<JobChanges, void, undefined> {
+async function* batchesOf(
+  clerk: Clerk,
+  keys: Keys,
+  watch: Watch<'bytes'>,
+): AsyncGenerator<JobChanges, void, undefined> {
   let delivered = watch.nextRevision - 1;
   for await (const batch of watch) {
     if (batch.revision <= delivered) continue;
     delivered = batch.revision;
-    for (const { revision, events } of partsOf(batch.events, batch.revision))
-      yield* decoded(keys, revision, events);
+    let [changes, bytes]: [JobChange[], number] = [[], 0];
+    for (const event of batch.events) {
+      const revision = event.type === 'put' ? event.entry.modRevision : event.revision;
+      const value = event.type === 'put' ? event.entry.value : EMPTY_BYTES;
+      const commit = changesIn(keys, value);
+      const fits =
+        changes.length + commit.length <= BATCH.changesMax &&
+        bytes + value.length <= BATCH.bytesMax;
+      if ((!fits || event.type === 'delete') && changes.length > 0) {
+        yield { revision: revision - 1, changes };
+        [changes, bytes] = [[], 0];
+      }
+      if (event.type === 'delete') await refuseDeletion(clerk, keys, revision);
+      while (commit.length > UNSPLIT_CHANGES_MAX)
+        yield { revision: revision - 1, changes: commit.splice(0, BATCH.changesMax) };
+      changes.push(...commit);
+      bytes += value.length;
+    }
+    yield { revision: batch.revision, changes };
   }
 }
 
-function* decoded(
-  keys: Keys,
-  revision: number,
-  events: readonly WatchEvent[],
-): Generator<JobChanges> {
-  const changes: JobChange[] = [];
-  try {
-    for (const event of events) changes.push(changeOf(keys, event));
-  } catch (cause) {
-    // The value stays in the history, so the reader needs a position from which it can pass it.
-    const failed = revisionOf(events.slice(changes.length, changes.length + 1));
-    const earlier = events.findIndex((event) => revisionOf([event]) === failed);
-    if (earlier > 0) yield { revision: failed - 1, changes: changes.slice(0, earlier) };
-    const advice = `To skip that write, give watchJobs the fromRevision ${failed + 1}`;
-    throw new KvError('INVALID_ARGUMENT', `${Object(cause).message}. ${advice}`, { cause });
-  }
-  yield { revision, changes };
+function changesIn(keys: Keys, journal: Uint8Array): JobChange[] {
+  return decodeJournal(journal)
+    .filter(({ change }) => change !== 'closed')
+    .map((line) => ({ id: idOf(line), status: statusAfter(keys, line) }));
 }
 
-function changeOf(keys: Keys, event: WatchEvent): JobChange {
-  const { length } = keys.id('');
-  if (event.type === 'delete') return { id: event.key.slice(length), status: null };
-  return { id: event.entry.key.slice(length), status: statusOf(keys, event.entry) };
+/** An empty queue deletes its journal itself. Any other deletion removes jobs without a line. */
+async function refuseDeletion(clerk: Clerk, keys: Keys, revision: number): Promise<void> {
+  const last = await clerk.get(keys.journal, {
+    as: 'bytes',
+    revision: revision - 1,
+    ...withoutTimeout(undefined),
+  });
+  if (last !== null && decodeJournal(last).at(-1)?.change === 'closed') return;
+  const said = `the queue was deleted at revision ${revision}, so all its jobs are gone`;
+  const advice = `To go on, forget them, and give watchJobs the fromRevision ${revision + 1}`;
+  throw new KvError('INVALID_ARGUMENT', `${keys.what}: watchJobs: ${said}. ${advice}`);
 }
 
 function explained(keys: Keys, cause: unknown): unknown {

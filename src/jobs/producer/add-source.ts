@@ -1,6 +1,6 @@
 import type { CallOptions } from '../../client/index.ts';
 import type { Clock } from '../../io/index.ts';
-import { withinLimit } from '../records/lookup.ts';
+import { withinLimit } from '../records/access.ts';
 import { CallOrder } from './call-order.ts';
 import { CHARACTERS_MAX, type RequestWindow, sizeOf } from './request-window.ts';
 

@@ -3,7 +3,6 @@ import type { CallOptions, Transaction, ValueAs } from '../../client/index.ts';
 import { noEffect } from '../../client/internal.ts';
 import type { StoredJob } from '../format/index.ts';
 import { QUEUE_LIMITS } from '../records/limits.ts';
-import type { Deduplication } from './deduplication.ts';
 
 /** The options that describe a job. `add`, `child` and `schedule` take them. */
 export interface JobOptions {
@@ -16,13 +15,12 @@ export interface JobOptions {
   readonly group?: string;
   /**
    * How many jobs of the group may run at a time instead, up to 1,000, in all workers together.
-   * Their order and priorities hold only roughly. Give all jobs of a group the same number. A free
-   * slot can stay unused for about a second.
+   * Give all jobs of a group the same number.
    */
   readonly groupConcurrency?: number;
   /**
    * The job starts no earlier than this. It may be negative or fractional. The producer's wall
-   * clock sets the time, and a worker's is compared with it. A group then needs `groupConcurrency`.
+   * clock sets the time, and the leader's is compared with it. A group then needs `groupConcurrency`.
    * Default: 0.
    */
   readonly delayMs?: number;
@@ -51,6 +49,24 @@ export interface JobOptions {
   readonly jobTimeoutMs?: number;
 }
 
+/** The option `deduplication` of `add`. */
+export interface Deduplication {
+  /** No job is added while another one with this id waits or runs. */
+  readonly id: string;
+  /**
+   * The last data win. A job that has not begun gets the new data, name, delay and retry options,
+   * and each other option that you give. Another group is refused. A job that has begun gets one
+   * successor. It excludes the `id` of `add`, and a transaction can replace a key once. Default:
+   * false.
+   */
+  readonly replace?: boolean;
+  /**
+   * With `replace`, the longest delay after the job's first `add`, even under constant edits. Give
+   * it with each edit. Default: no limit.
+   */
+  readonly delayMsMax?: number;
+}
+
 /** Options of `add`. */
 export interface AddOptions extends JobOptions, CallOptions {
   /**
@@ -64,8 +80,8 @@ export interface AddOptions extends JobOptions, CallOptions {
    */
   readonly deduplication?: Deduplication;
   /**
-   * The job is added if and when this transaction commits. Its position in the queue is chosen
-   * earlier, at the transaction's first `add`. The transaction's namespace must contain the queue.
+   * The job is added if and when this transaction commits. The transaction's namespace must
+   * contain the queue.
    */
   readonly tx?: Transaction<ValueAs>;
 }

@@ -3,8 +3,8 @@ import type { CallOptions, Clerk, Transaction } from '../../client/index.ts';
 import { noEffect } from '../../client/internal.ts';
 import { type DueTimes, everyFrom, parseCron } from '../../work/index.ts';
 import { encode, type Keys, type StoredSchedule, scheduleOf, withField } from '../format/index.ts';
+import { type Access, callsOf } from '../records/access.ts';
 import { QUEUE_LIMITS, storedJson } from '../records/limits.ts';
-import { type Access, callsOf } from '../records/lookup.ts';
 import { type AddOptions, checkTogether, type JobOptions, refuseIgnored } from './options.ts';
 
 /*
@@ -52,7 +52,7 @@ export function timesOf({ cron, timezone = 'UTC', everyMs = 0 }: Timing, dueMs: 
 }
 
 export function dueKeyOf(keys: Keys, id: string, nextMs: number): string {
-  return keys.dueAt(nextMs, keys.dueSchedules) + id;
+  return keys.dueAt(nextMs) + id;
 }
 
 /** Null if there is no such schedule. */

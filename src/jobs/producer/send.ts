@@ -1,40 +1,26 @@
-import { KvError } from '../../api/index.ts';
-import type {
-  CallOptions,
-  Condition,
-  Entry,
-  Step,
-  Transaction,
-  ValueAs,
-} from '../../client/index.ts';
-import { failPreparation } from '../../client/internal.ts';
-import { grouped, hasCode } from '../../work/index.ts';
+import { jobReference, KvError, MOVES } from '../../api/index.ts';
+import type { CallOptions, Condition, Step, Transaction, ValueAs } from '../../client/index.ts';
+import { failCommit, jobCondition } from '../../client/internal.ts';
+import { utf8Bytes } from '../../lib/index.ts';
+import { grouped, hasCode, segment } from '../../work/index.ts';
 import {
   attemptsOf,
   encode,
-  ifReadable,
-  jobOf,
+  idBytes,
   type Keys,
+  type Located,
   type Section,
   storedEventOf,
-  storedStatusOf,
   storedWaitOf,
   withField,
 } from '../format/index.ts';
+import { Access, type QueueStore } from '../records/access.ts';
 import { HandlerTx } from '../records/handler-tx.ts';
-import { lacksLane } from '../records/lanes.ts';
 import { QUEUE_LIMITS, storedJson } from '../records/limits.ts';
-import { Access, findJob, type QueueStore, storedOrderOf } from '../records/lookup.ts';
-import { noticeOf, RETRIES_MAX, unmark, useReserve } from '../records/writes.ts';
-import { along, type Move, wake } from '../transitions/moves.ts';
-import { isWokenBy } from '../transitions/wait-reason.ts';
+import { exists, movesOn, RETRIES_MAX, resultsOf, useReserve } from '../records/writes.ts';
 
 /** A full store accepts an awaited event up to this size. */
 const RESERVE_EVENT_BYTES_MAX = 4 * 1024;
-/** A sender leaves the move of a larger job to a worker. */
-const WOKEN_JOB_CHARACTERS_MAX = 16 * 1024;
-/** A sender's rights or a limit may allow the event, but not the move of its job. */
-const REFUSALS = ['PERMISSION_DENIED', 'TOO_LARGE', 'NO_SPACE'] as const;
 
 /** Options of `send`. */
 export interface SendOptions extends CallOptions {
@@ -66,25 +52,16 @@ interface JobEvent {
   readonly data: unknown;
 }
 
-interface Target {
-  readonly order: string;
-  /** Tells the job from a later one with its id. */
-  readonly createRevision: number;
-  readonly isAwaited: boolean;
-  /** The key of the job while it is delayed. Null if it is not, or if a worker must wake it. */
-  readonly delayed: Entry | null;
-}
-
 interface Refusal {
   readonly reason: NonNullable<SendOutcome['reason']>;
-  /** That of the job's status; 0 if there is none. */
-  readonly createRevision: number;
+  /** That of a done job; 0 if there is none. Null if the job goes on moving. */
+  readonly revision: number | null;
 }
 
-/** The events of each transaction, because a command may write a key only once. */
+/** The events of each transaction. */
 const keysByTx = new WeakMap<object, Set<string>>();
 
-/** See `Queue.send`. */
+/** See `Queue.send`. An event that its suspended job awaits takes one command, and no read. */
 export async function sendEvent(
   store: QueueStore,
   keys: Keys,
@@ -92,164 +69,90 @@ export async function sendEvent(
   calls: CallOptions,
 ): Promise<SendOutcome> {
   const queue = new Access(store, keys, calls);
-  const value = rowOf(keys, event);
-  try {
-    return await commitEvent(queue, event, value, true);
-  } catch (error) {
-    if (!REFUSALS.some((code) => hasCode(error, code))) throw error;
-    return await commitEvent(queue, event, value, false);
-  }
-}
-
-/** With `mayWake`, the event's commit also wakes its job. That saves three reads and a commit. */
-async function commitEvent(
-  queue: Access,
-  event: JobEvent,
-  value: string,
-  mayWake: boolean,
-): Promise<SendOutcome> {
-  const { store, keys, calls } = queue;
+  const plain = moveOf(keys, event);
+  const commit = async (move: typeof plain, more: Step[] = []) => {
+    const success = [movesOn(keys, [move]), ...more];
+    return resultsOf(await store.txn({ success }, calls).catch(failCommit))[0]?.outcome;
+  };
+  const first = await commit({ ...plain, beforeMs: Date.now() }).catch((error: unknown) => {
+    // A refusal for a reason needs no space.
+    if (!hasCode(error, 'NO_SPACE')) throw error;
+  });
+  if (first === 'ok') return { sent: true, reason: null };
+  if (first === 'unknown' || first === 'done') return { sent: false, reason: first };
   for (let retries = 0; retries < RETRIES_MAX; retries++) {
-    const target = await targetOf(queue, event, mayWake);
-    if ('reason' in target) {
-      // A repeated event also repairs a notice that was deleted by hand.
-      if (target.reason === 'duplicate')
-        await store
-          .txn({ success: [noticeOf(keys, event), useReserve(keys, event.id)] }, calls)
-          .catch(failPreparation);
-      return { sent: false, reason: target.reason };
-    }
-    const request = requestOf(keys, event, target, value);
-    if (target.isAwaited && Buffer.byteLength(value) <= RESERVE_EVENT_BYTES_MAX)
-      request.success.push(useReserve(keys, event.id));
-    if (await queue.commit(request)) return { sent: true, reason: null };
+    const target = await targetOf(queue, event);
+    if ('reason' in target) return { sent: false, reason: target.reason };
+    const mayUseReserve = target.isAwaited && plain.value.length <= RESERVE_EVENT_BYTES_MAX;
+    const move = { ...plain, key: target.place.record.key };
+    if ((await commit(move, mayUseReserve ? [useReserve(keys)] : [])) === 'ok')
+      return { sent: true, reason: null };
   }
-  throw new KvError(
-    'CONFLICT',
-    `${keys.what}: send: job ${JSON.stringify(event.id)} keeps changing: send again`,
-  );
+  const said = `job ${JSON.stringify(event.id)} keeps changing: send again`;
+  throw new KvError('CONFLICT', `${keys.what}: send: ${said}`);
 }
 
 /** `into.keys` are the queue's keys in the transaction's namespace. */
 export async function sendEventIn(
-  into: { readonly tx: Transaction<ValueAs>; readonly keys: Keys },
+  { tx, keys }: { readonly tx: Transaction<ValueAs>; readonly keys: Keys },
   queue: Access,
   event: JobEvent,
 ): Promise<SendOutcome> {
-  const { tx } = into;
-  const value = rowOf(queue.keys, event);
+  const plain = moveOf(queue.keys, event);
   const sent = keysByTx.get(tx) ?? new Set<string>();
-  const key = into.keys.noticesOf(event.id) + event.name;
   keysByTx.set(tx, sent);
-  const target = await targetOf(queue, event, false);
+  const target = await targetOf(queue, event);
   if ('reason' in target) {
-    const { reason, createRevision } = target;
+    const { reason, revision } = target;
     // A refusal holds until another job gets the id.
-    return checked(tx, reason, [
-      { key: into.keys.id(event.id), is: 'less', createRevision: createRevision + 1 },
-    ]);
+    const holds =
+      revision === null ? [] : [jobCondition(keys.rootBytes, plain.id, revision + 1, 'less')];
+    return checked(tx, reason, holds);
   }
+  const { order, record } = target.place;
+  const key = keys.checkpointsOf(event.id, order, 'events') + event.name;
   if (sent.has(key)) return { sent: false, reason: 'duplicate' };
   sent.add(key);
-  const txn = requestOf(into.keys, event, target, value);
-  tx.step({ txn }, { as: 'text' });
-  return checked(tx, null, txn.compares);
+  tx.step(movesOn(keys, [{ ...plain, key: record.key }]), { as: 'text' });
+  const unfinished = jobReference('unfinished', utf8Bytes(`${segment(event.id)}/${order}`));
+  return checked(tx, null, [exists(keys, unfinished), { key, version: 0 }]);
 }
 
 /** As with `added`, a handler that never looks at the outcome need not run again if it changes. */
 function checked(
   tx: Transaction<ValueAs>,
   reason: SendOutcome['reason'],
-  conditions: readonly Condition[],
+  conditions: Condition[],
 ): SendOutcome {
+  const outcome = { sent: reason === null, reason };
+  const demand = (): void => {
+    for (const condition of conditions.splice(0)) tx.require(condition);
+  };
   const handler = HandlerTx.of(tx);
-  const unchecked = [...conditions];
-  const sent = reason === null;
-  const look = <T>(field: T): T => {
-    if (handler?.isOpen !== false)
-      for (const condition of unchecked.splice(0)) tx.require(condition);
-    return field;
-  };
-  if (handler === null) return look({ sent, reason });
-  return {
-    get sent() {
-      return look(sent);
-    },
-    get reason() {
-      return look(reason);
-    },
-  };
+  if (handler === null) demand();
+  return handler?.watched(outcome, ['sent', 'reason'], demand) ?? outcome;
 }
 
-function rowOf(keys: Keys, { data = true }: JobEvent): string {
+function moveOf(keys: Keys, { id, name, data = true }: JobEvent): typeof MOVES.send {
   const json = storedJson(`${keys.what}: send: data`, data);
-  return withField(encode({ atMs: Date.now() }), 'value', json);
-}
-
-/** The conditions hold while the job is unfinished, wherever it moves. */
-function requestOf(
-  keys: Keys,
-  event: JobEvent,
-  { order, createRevision, delayed }: Target,
-  value: string,
-): { compares: Condition[]; success: Step[] } {
-  const status = keys.id(event.id);
-  const key = keys.checkpointsOf(event.id, order, 'events') + event.name;
-  const notice = noticeOf(keys, event);
-  const move = delayed && wakeOf(keys, delayed, event.name);
-  // If a worker has moved the job meanwhile, the event is stored all the same.
-  const tell = move === null ? notice : { txn: { ...move, failure: [notice] } };
-  return {
-    compares: [
-      { key: status, createRevision },
-      { key: status, lease: 0n },
-      { key, version: 0 },
-    ],
-    success: [{ put: key, value }, tell],
-  };
-}
-
-/** Null if a worker must decide. A job without a lane stays delayed, by the clock of its mover. */
-function wakeOf(keys: Keys, entry: Entry, name: string): Move | null {
-  if (entry.value.length > WOKEN_JOB_CHARACTERS_MAX) return null;
-  const job = ifReadable(() => jobOf(keys, entry));
-  if (!job?.waitsFor || lacksLane(job) || !isWokenBy(job, [name])) return null;
-  return along(wake(keys, { entry, job }, Date.now()), unmark(keys, job));
-}
-
-/** Programs can see that a job stays delayed until its queue has a worker. */
-async function wakeableJob(queue: Access, key: string): Promise<Entry | null> {
-  const [entry, workers] = await Promise.all([
-    queue.get(key),
-    queue.count({ prefix: queue.keys.workers }),
-  ]);
-  return workers > 0 ? entry : null;
+  const value = utf8Bytes(withField(encode({ atMs: Date.now() }), 'value', json));
+  return { ...MOVES.send, id: idBytes(id), name: utf8Bytes(name), value };
 }
 
 async function targetOf(
   queue: Access,
   { id, name }: JobEvent,
-  readsJob: boolean,
-): Promise<Refusal | Target> {
-  const { keys } = queue;
-  const claim = await queue.get(keys.id(id));
-  const createRevision = claim?.createRevision ?? 0;
-  const refusal = (reason: Refusal['reason']): Refusal => ({ reason, createRevision });
-  if (claim === null) return refusal('unknown');
-  let { state, order, dueMs } = storedStatusOf(keys, claim);
-  if (state === 'done') return refusal('done');
-  if (order === undefined) {
-    const entry = (await findJob(queue, id))?.place?.entry;
-    if (entry === undefined) return refusal('unknown');
-    order = storedOrderOf(keys, entry);
-  }
-  const prefixOf = (section: Section): string => keys.checkpointsOf(id, order, section);
-  const [earlier, wait, attempts, count, delayed] = await Promise.all([
+): Promise<Refusal | { readonly place: Located; readonly isAwaited: boolean }> {
+  const place = await queue.find(id, { isBrief: true });
+  if (place === null) return { reason: 'unknown', revision: 0 };
+  if (place.record.state === 'done') return { reason: 'done', revision: place.revision };
+  const refusal = (reason: Refusal['reason']): Refusal => ({ reason, revision: null });
+  const prefixOf = (section: Section): string => queue.keys.checkpointsOf(id, place.order, section);
+  const [earlier, wait, attempts, count] = await Promise.all([
     queue.read(prefixOf('events') + name, storedEventOf),
     queue.read(prefixOf('waits') + name, storedWaitOf),
     queue.read(prefixOf('retries') + name, attemptsOf),
     queue.count({ prefix: prefixOf('events') }),
-    readsJob && dueMs !== undefined ? wakeableJob(queue, keys.dueAt(dueMs) + order) : null,
   ]);
   if (attempts?.child !== undefined) return refusal('duplicate');
   if (earlier !== null) return refusal(earlier.isTimeout ? 'late' : 'duplicate');
@@ -257,8 +160,8 @@ async function targetOf(
   const excess = wait === null ? count - QUEUE_LIMITS.checkpointsMax : -1;
   // The events of children do not count. Each child has a row of attempts.
   if (excess < 0 || excess < (await queue.count({ prefix: prefixOf('retries') })))
-    return { order, createRevision, isAwaited: wait !== null, delayed };
+    return { place, isAwaited: wait !== null };
   const most = grouped(QUEUE_LIMITS.checkpointsMax);
   const said = `job ${JSON.stringify(id)} has reached its limit of ${most} events`;
-  throw new KvError('TOO_LARGE', `${keys.what}: send: ${said}: split the job`);
+  throw new KvError('TOO_LARGE', `${queue.keys.what}: send: ${said}: split the job`);
 }

@@ -6,12 +6,9 @@ import { Producer } from './producer.ts';
  * their adds keep their order, share requests, and count for one window.
  */
 
-/** A clerk keeps so many producers while they are idle, for the turns of their groups' lanes. */
-const IDLE_PRODUCERS_MAX = 1_000;
-
 interface Entry {
   readonly producer: Producer;
-  /** Its adds and workers that are under way. */
+  /** Its adds that are under way. */
   users: number;
 }
 
@@ -33,7 +30,7 @@ export function sharedProducer(context: RecipeContext, name: string): WithProduc
     try {
       return await work(entry.producer);
     } finally {
-      if (--entry.users === 0 && entries.size > IDLE_PRODUCERS_MAX) entries.delete(key);
+      if (--entry.users === 0) entries.delete(key);
     }
   };
 }

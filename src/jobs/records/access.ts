@@ -65,7 +65,7 @@ export interface QueueStore {
   ): AsyncIterable<Entry>;
   txn(request: TxnRequest, options: CallOptions): Promise<TxnOutcome>;
   /** `Access.jobs` leaves out the jobs for which this says no. */
-  accepts?(place: Located): boolean | Promise<boolean>;
+  accepts?(place: Found): boolean | Promise<boolean>;
 }
 
 /** A page of a list, or some jobs. See `ReadJobs`. */

@@ -1,44 +1,45 @@
-import { KvError } from '../../api/index.ts';
-import type { Clerk } from '../../client/index.ts';
-import { grouped, withoutTimeout } from '../../work/index.ts';
-import { type Keys, type Located, orderOf } from '../format/index.ts';
-import { MOVED_JOBS_MAX } from './batches.ts';
+import { type JobList, type JobRecord, KvError } from '../../api/index.ts';
+import { queueResultOf } from '../../client/internal.ts';
+import { grouped } from '../../work/index.ts';
+import { type Located, locate } from '../format/index.ts';
+import { type Access, readStep } from './access.ts';
 import { QUEUE_LIMITS } from './limits.ts';
 
 /*
  * A job that a handler adds is one level deeper than that handler's job. Its order ends with this
- * depth, so a read of keys shows it. The depth follows the unique part, and changes no position.
+ * depth, so a brief read shows it. The depth follows the unique part, and changes no position.
  */
 
 const DEPTH_MAX = 35;
 /** From this depth on, a job that adds its own successor is taken for a loop. */
 const LOOP_DEPTH = 3;
-/** The space that a row's key and fields take beside its data. A job has two, with its status. */
+/** The space that a row's key and fields take beside its data. A job counts as two. */
 export const ROW_BYTES = 300;
 
-type Reader = { readonly clerk: Clerk; readonly keys: Keys; readonly signal: AbortSignal };
+/** A look at a list reads so many jobs at each end. */
+const END_JOBS = 60;
 
 /**
- * The keys of a queue's jobs with the highest precedence, by state. A job that is running or due
+ * The ranks of a queue's jobs with the highest precedence, by state. A job that is running or due
  * soon counts as `begun`, and any other delayed one as `distant`.
  */
 export type Foremost = Readonly<
   Record<'ready' | 'begun' | 'lined' | 'distant', string | undefined>
->;
+> & { readonly linedGroup?: string | null | undefined };
 
 /** The space that a job with these data takes. */
 export function bytesOfJob(json = ''): number {
   return 2 * ROW_BYTES + Buffer.byteLength(json);
 }
 
-/** The depth of a job's key or order; 0 if no handler has added the job. */
+/** The depth of a job's rank or order; 0 if no handler has added the job. */
 export function depthOf(key: string): number {
   return key.at(-2) === '-' ? Number.parseInt(key.slice(-1), 36) || 0 : 0;
 }
 
 /** The depth of a job, which for children goes on beyond `DEPTH_MAX`. */
-export function generationOf({ entry, job }: Located): number {
-  return job.parent?.depth ?? depthOf(entry.key);
+export function generationOf({ order, job }: Located): number {
+  return job.parent?.depth ?? depthOf(order);
 }
 
 /**
@@ -56,48 +57,54 @@ export function storedDepthBelow(parent: Located): number | undefined {
   return depth > DEPTH_MAX ? depth : undefined;
 }
 
-/** The end of the order of a job that the job with this key or order adds. */
+/** The end of the order of a job that the job with this order adds. */
 export function suffixBelow(key: string, isSuccessor: boolean): string {
   const depth = depthOf(key);
   const staysLevel = depth === DEPTH_MAX || (isSuccessor && depth >= LOOP_DEPTH);
   return `-${(staysLevel ? depth : depth + 1).toString(36)}`;
 }
 
-/** Sorts keys of jobs as they get scarce room: deeper ones first, then in the queue's order. */
+/** A text that sorts jobs by priority, and then by age. It ends like the job's order. */
+export function rankOf({ job, order }: Located): string {
+  const age = order.replace(/^\+\d+-/, '');
+  return job.priority === null ? age : `+${String(job.priority).padStart(7, '0')}-${age}`;
+}
+
+/** Sorts ranks as their jobs get scarce room: deeper ones first. */
 export function byPrecedence(a: string, b: string): number {
-  const [first, second] = [orderOf(a), orderOf(b)];
-  return depthOf(b) - depthOf(a) || Number(first > second) - Number(first < second);
+  return depthOf(b) - depthOf(a) || Number(a > b) - Number(a < b);
 }
 
-/** The first and the last keys of a folder of jobs, ascending. Deep jobs are usually the last. */
-export async function endsOf({ clerk, keys, signal }: Reader, prefix: string): Promise<string[]> {
-  const limit = MOVED_JOBS_MAX;
-  const found = new Set<string>();
-  const read = async (descending: boolean, to?: string): Promise<void> => {
-    const options = { ...withoutTimeout(signal), keysOnly: true, limit, descending };
-    for await (const { key } of clerk.scan({ prefix, ...(to && { to }) }, options)) found.add(key);
-  };
-  await read(false);
-  const [first = ''] = found;
-  // Jobs with a priority have an end of their own.
-  const hasRanks = prefix === keys.ready && first < `${prefix}0`;
-  if (found.size === limit) await Promise.all([read(true), hasRanks && read(true, `${prefix}0`)]);
-  return [...found].sort();
+/** The first and the last jobs of these lists, by rank. Deep jobs are usually the last. */
+export async function endsOf(
+  queue: Access,
+  lists: readonly JobList[],
+): Promise<Map<string, Located>> {
+  const success = lists.flatMap((list) =>
+    [false, true].map((descending) =>
+      readStep(queue.keys, { list, descending, limit: END_JOBS, isBrief: true }),
+    ),
+  );
+  const { results } = await queue.store.txn({ success }, queue.calls);
+  const records = results.flatMap((result) => queueResultOf('readJobs', result).jobs);
+  const places = records.map((record) => locate(queue.keys, record));
+  return new Map(places.map((place) => [rankOf(place), place]));
 }
 
-/** It looks only at the ends of each folder. */
-export async function foremostOf(reader: Reader, soonMs: number): Promise<Foremost> {
-  const { keys } = reader;
-  const folders = [keys.ready, keys.taken, keys.later, keys.lines];
-  const ends = await Promise.all(folders.map((each) => endsOf(reader, each)));
-  const all = ends.flat().sort(byPrecedence);
-  const firstIn = (prefix: string) => all.find((key) => key.startsWith(prefix));
-  const soon = keys.dueAt(Date.now() + soonMs);
-  const isDueSoon = (key: string): boolean => key.startsWith(keys.later) && key < soon;
+/** It looks only at the ends of each list. */
+export async function foremostOf(queue: Access, soonMs: number): Promise<Foremost> {
+  const ends = await endsOf(queue, ['ahead', 'ready', 'running', 'delayed', 'waiting']);
+  const all = [...ends].sort(([a], [b]) => byPrecedence(a, b));
+  const first = (fits: (record: JobRecord) => boolean) =>
+    all.find(([, { record }]) => fits(record));
+  const isDueSoon = ({ state, dueMs }: JobRecord): boolean =>
+    state === 'delayed' && dueMs > 0 && dueMs < Date.now() + soonMs;
+  const lined = first(({ state }) => state === 'waiting');
   return {
-    ready: firstIn(keys.ready),
-    begun: all.find((key) => key.startsWith(keys.taken) || isDueSoon(key)),
-    lined: firstIn(keys.lines),
-    distant: firstIn(keys.later),
+    ready: first(({ state }) => state === 'ready')?.[0],
+    begun: first((record) => record.state === 'running' || isDueSoon(record))?.[0],
+    lined: lined?.[0],
+    distant: first(({ state }) => state === 'delayed')?.[0],
+    linedGroup: lined?.[1].job.group,
   };
 }

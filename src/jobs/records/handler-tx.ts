@@ -1,14 +1,8 @@
-import type { CallOptions, Transaction } from '../../client/index.ts';
-import { internalsOf } from '../../client/internal.ts';
+import type { Transaction } from '../../client/index.ts';
 import type { Keys, Located } from '../format/index.ts';
 
-/** Runs a read of the transaction. `isOwn`: the queue makes it, and ignores its result. */
-export type AroundRead = <T>(read: () => Promise<T>, isOwn: boolean) => Promise<T>;
-
-/** Repeats a call of the queue. False if the handler has seen an outcome that is now wrong. */
-type Replan = (calls: CallOptions) => Promise<boolean>;
-
-type Writer = Pick<Transaction, 'step' | 'require'>;
+/** Runs a read of the transaction. */
+export type AroundRead = <T>(read: () => Promise<T>) => Promise<T>;
 
 const byTx = new WeakMap<object, HandlerTx>();
 
@@ -20,9 +14,6 @@ export class HandlerTx {
   mayConflict = false;
   /** False once the result is stored. */
   isOpen = true;
-  /** The queue has begun to plan its own writes again so often, after conflicts of its keys. */
-  replans = 0;
-  isReplanning = false;
   /** Its job. */
   readonly taken: Located;
   /** The size of the jobs that it adds, by the root of their queue. */
@@ -31,8 +22,6 @@ export class HandlerTx {
   readonly #around: AroundRead;
   readonly #check: (tx: HandlerTx) => void;
   #shown: Transaction | null = null;
-  #writer: Writer | null = null;
-  readonly #calls: Replan[] = [];
 
   /** `check` may refuse each use. */
   constructor(
@@ -61,39 +50,29 @@ export class HandlerTx {
     return this.#shown;
   }
 
-  /** Reads a key that nobody writes. */
-  fixRevision(key: string): Promise<unknown> {
-    if (this.isReplanning) return Promise.resolve();
-    return this.#around(() => this.#inner.get(key), true);
-  }
-
-  /** The transaction for one of the queue's own writes. Its cause must be known to `onReplan`. */
-  writerFor(method: keyof Writer): Writer {
-    if (!this.isReplanning) this.#check(this);
-    this.isUsed = true;
-    this.mayConflict ||= method === 'require';
-    this.#writer ??= internalsOf(this.#inner).revisable((calls) => this.#replan(calls));
-    return this.#writer;
+  /** A copy of the outcome of a call. `onLook` is called if the application reads a field. */
+  watched<T extends object>(outcome: T, fields: (keyof T)[], onLook: (field: keyof T) => void): T {
+    const shown = {} as T;
+    for (const field of fields) {
+      const get = (): unknown => {
+        if (this.isOpen) onLook(field);
+        return outcome[field];
+      };
+      const set = (value: unknown): void => {
+        Object.defineProperty(shown, field, { value, writable: true, enumerable: true });
+      };
+      const enumerable = field in outcome;
+      Object.defineProperty(shown, field, { get, set, enumerable, configurable: true });
+    }
+    // A log would otherwise show `[Getter]` for each field.
+    return Object.defineProperty(shown, Symbol.for('nodejs.util.inspect.custom'), {
+      value: () => outcome,
+    });
   }
 
   noteAdd(keys: Keys, bytes: number): void {
     this.added ??= new Map();
     this.added.set(keys.root, { keys, bytes: bytes + (this.added.get(keys.root)?.bytes ?? 0) });
-  }
-
-  onReplan(call: Replan): void {
-    this.#calls.push(call);
-  }
-
-  async #replan(calls: CallOptions): Promise<boolean> {
-    this.replans++;
-    this.isReplanning = true;
-    try {
-      for (const call of this.#calls) if (!(await call(calls))) return false;
-      return true;
-    } finally {
-      this.isReplanning = false;
-    }
   }
 
   #member(name: string | symbol): unknown {
@@ -105,7 +84,7 @@ export class HandlerTx {
       this.isUsed = true;
       this.mayConflict ||= isRead || name === 'require';
       const call = () => member.apply(this.#inner, given);
-      return isRead ? this.#around(call, false) : call();
+      return isRead ? this.#around(call) : call();
     };
   }
 }

@@ -5,7 +5,7 @@ import { warn, withoutTimeout } from '../../work/index.ts';
 import type { Keys } from '../format/index.ts';
 import { LOOK_PAUSE, waitAtMost } from '../records/changes.ts';
 import { byPrecedence, type Foremost, foremostOf } from '../records/depth.ts';
-import type { WorkerContext } from '../run/context.ts';
+import { accessOf, type WorkerContext } from '../run/context.ts';
 import { type Asked, PATIENCE_MS, RoomPolicy, SHORT_SHARE, WINDOW_SHARE } from './policy.ts';
 
 /** A worker adds so many bytes before its first read of the usage, and at most between two. */
@@ -72,7 +72,7 @@ export class Gate {
   /** The usage of the quota that has the least room. */
   async readUsage(): Promise<Usage> {
     const { clerk, signal } = this.#context;
-    const all = await usagesOf(clerk, this.#keys.id(''), withoutTimeout(signal));
+    const all = await usagesOf(clerk, this.#keys.root, withoutTimeout(signal));
     const shareOf = ({ usedBytes, limitBytes }: Usage): number => usedBytes / limitBytes;
     const isShort = all.some((each) => roomOf(each) < 0);
     const [usage = UNBOUNDED] = all.toSorted((a, b) =>
@@ -140,7 +140,10 @@ export class Gate {
       if (mayGo && admittedBytes > Math.max(windowBytes, roomOf(read) / 8)) break;
       mayGo ||= mayAsk && policy.fits(asked, usage);
       if (mayAsk && !mayGo && policy.hasSeenWrites(asked)) {
-        foremost ??= await foremostOf({ ...this.#context, keys: this.#keys }, PATIENCE_MS);
+        foremost ??= await foremostOf(
+          accessOf({ ...this.#context, keys: this.#keys }),
+          PATIENCE_MS,
+        );
         mayGo = policy.mayExceed(asked, usage, foremost, this.#context.clock.nowMs());
       }
       if (mayGo || (await this.#refuse(waiter, usage))) {

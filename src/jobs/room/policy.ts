@@ -1,5 +1,4 @@
 import type { Usage } from '../../api/index.ts';
-import { orderOf } from '../format/index.ts';
 import { byPrecedence, depthOf, type Foremost } from '../records/depth.ts';
 
 /*
@@ -29,7 +28,7 @@ export interface Growth {
 }
 
 export interface Asked extends Growth {
-  /** The key of the job that writes. */
+  /** The rank of the job that writes. */
   readonly key: string;
   /** Jobs in the target's lines may be waiting for this job. */
   readonly holdsLine: boolean;
@@ -98,7 +97,7 @@ export class RoomPolicy {
     const window = this.#windowOf(asked);
     const windowBytes = WINDOW_SHARE * usage.limitBytes;
     const isFull = usage.usedBytes + asked.bytes > FULL_SHARE * usage.limitBytes;
-    const orders = Object.values(foremost).map((key) => orderOf(key ?? ''));
+    const orders = [foremost.ready, foremost.begun, foremost.lined, foremost.distant].map(String);
     this.#frontsMs = new Map(orders.map((order) => [order, this.#frontsMs.get(order) ?? nowMs]));
     const awaited = awaitedBy(asked, foremost, isFull);
     if (awaited === undefined) {
@@ -106,7 +105,7 @@ export class RoomPolicy {
       // If each step of the oldest job opened a window, the others would fill the quota.
       if (asked.kind === 'step') return true;
     } else if (isFull || window.endBytes !== null || asked.bytes > windowBytes) {
-      const sinceMs = Math.max(window.passedMs, this.#frontsMs.get(orderOf(awaited)) ?? nowMs);
+      const sinceMs = Math.max(window.passedMs, this.#frontsMs.get(awaited) ?? nowMs);
       if (nowMs - sinceMs < PATIENCE_MS * 4 ** window.passes) return false;
       // That queue has no worker, so further jobs would only use up the reserve.
       if (isFull && awaited === foremost.ready && !asked.isOwnQueue) return false;

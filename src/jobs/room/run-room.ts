@@ -2,12 +2,12 @@ import type { KvError } from '../../api/index.ts';
 import { failCommit, ON_NO_SPACE } from '../../client/internal.ts';
 import { backoffMs, sleepOrThrow } from '../../io/index.ts';
 import { RECIPE_LIMITS, warn } from '../../work/index.ts';
-import { type Keys, runsOf } from '../format/index.ts';
-import { depthOf } from '../records/depth.ts';
+import { type Keys, orderedGroupOf, runsOf } from '../format/index.ts';
+import { depthOf, rankOf } from '../records/depth.ts';
 import type { HandlerTx } from '../records/handler-tx.ts';
+import { DEFERRAL_PAUSE } from '../records/wait-reason.ts';
 import { Postponement } from '../run/failed-runs.ts';
 import type { RunParts } from '../run/resumption.ts';
-import { DEFERRAL_PAUSE } from '../transitions/wait-reason.ts';
 import { type EndWrite, LONG_WAIT_MS } from './gate.ts';
 import { type Asked, FULL_SHARE, type Growth, isStep, PATIENCE_MS, SHORT_SHARE } from './policy.ts';
 import { IN_THE_WAY_MS, type WorkerRoom } from './worker-room.ts';
@@ -102,8 +102,8 @@ export class RunRoom {
   #asked(need: Need): Asked {
     const { context, taken } = this.#parts;
     const isOwnQueue = need.keys.root === context.keys.root;
-    const holdsLine = taken.job.group !== null && taken.job.limit === undefined && isOwnQueue;
-    return { ...need, key: taken.entry.key, holdsLine, isOwnQueue };
+    const holdsLine = orderedGroupOf(taken.job) !== null && isOwnQueue;
+    return { ...need, key: rankOf(taken), holdsLine, isOwnQueue };
   }
 
   /** Null if finished jobs cannot help, as with a full disk or the quota of another prefix. */
@@ -126,7 +126,7 @@ export class RunRoom {
       if (share > FULL_SHARE || mayLeave) throw new Postponement(Date.now());
       return true;
     }
-    const { key } = taken.entry;
+    const key = rankOf(taken);
     const nowMs = context.clock.nowMs();
     const sinceMs = this.#refused.get(write) ?? nowMs;
     this.#refused.set(write, sinceMs);

@@ -1,5 +1,6 @@
 import { backoffMs } from '../../io/index.ts';
 import type { Keys, Located } from '../format/index.ts';
+import { NAMES_IN_MEMORY_MAX } from '../records/access.ts';
 import {
   byPrecedence,
   bytesOfJob,
@@ -7,11 +8,10 @@ import {
   endsOf,
   type Foremost,
   foremostOf,
+  rankOf,
 } from '../records/depth.ts';
-import { NAMES_IN_MEMORY_MAX } from '../records/lookup.ts';
-import type { WorkerContext } from '../run/context.ts';
-import type { FairTake } from '../run/fair-takes.ts';
-import { DEFERRAL_PAUSE } from '../transitions/wait-reason.ts';
+import { DEFERRAL_PAUSE } from '../records/wait-reason.ts';
+import { accessOf, type WorkerContext } from '../run/context.ts';
 import { Gate, hasAmpleRoom, LONG_WAIT_MS } from './gate.ts';
 import { PATIENCE_MS } from './policy.ts';
 
@@ -54,16 +54,16 @@ export class WorkerRoom {
     return gate;
   }
 
-  /** The key of an awaited job from that depth on that needs this job's lane or slot, or null. */
+  /** The key of an awaited job from that depth on that needs this job's place or slot, or null. */
   async keptOutBy(taken: Located, keepsSlot: boolean, depth: number): Promise<string | null> {
-    const { keys, clock } = this.#context;
-    const { key } = taken.entry;
-    const lane = taken.job.limit === undefined ? null : taken.job.group;
+    const { clock } = this.#context;
+    const key = rankOf(taken);
+    const lane = taken.job.groupConcurrency === undefined ? null : taken.job.group;
     if (lane === null && !keepsSlot) return null;
     const foremost = await this.#readForemost();
     const { ready, lined = key } = foremost;
     const isAwaited = (other: string) => precedes(other, key) && depthOf(other) >= depth;
-    if (lane !== null && lined.startsWith(keys.line(lane)) && isAwaited(lined)) return lined;
+    if (lane !== null && foremost.linedGroup === lane && isAwaited(lined)) return lined;
     const rival = isLinedFirst(foremost) ? lined : ready;
     if (!keepsSlot || rival === undefined || !isAwaited(rival)) return null;
     // One free slot is enough, so the runs give way one at a time.
@@ -97,27 +97,23 @@ export class WorkerRoom {
     this.#excessGate = this.gateOf(keys);
   }
 
-  /** The jobs that bring begun work to its end. Null stands for the front of the queue. */
-  async planTake(limit: number): Promise<FairTake | 'none' | null> {
-    const { keys } = this.#context;
+  /** The ids of the jobs that bring begun work to its end. */
+  async planTake(limit: number): Promise<Uint8Array[]> {
     const gate = this.#excessRuns > 0 ? this.#excessGate : null;
     // The usage may lack a write that is in flight.
     if (gate?.isIdle && hasAmpleRoom(await gate.readUsage())) this.#excessRuns = 0;
-    const ready = await endsOf(this.#context, keys.ready);
-    const chosen = (await this.#choose(ready)).slice(0, limit);
-    const [from] = chosen;
-    if (from === undefined) return ready.length > 0 ? 'none' : null;
-    return { span: { prefix: keys.ready, from, to: `${chosen.at(-1)}\0` }, jobs: chosen.length };
+    const ready = await endsOf(accessOf(this.#context), ['ahead', 'ready']);
+    const chosen = await this.#choose([...ready.keys()].sort());
+    return chosen.slice(0, limit).flatMap((rank) => ready.get(rank)?.record.id ?? []);
   }
 
   #readForemost(): Promise<Foremost> {
     const atMs = this.#context.clock.nowMs();
     if (this.#foremost === null || atMs - this.#foremost.atMs > IN_THE_WAY_MS)
-      this.#foremost = { atMs, read: foremostOf(this.#context, PATIENCE_MS) };
+      this.#foremost = { atMs, read: foremostOf(accessOf(this.#context), PATIENCE_MS) };
     return this.#foremost.read;
   }
 
-  /** Returns neighbours among the keys. */
   async #choose(ready: readonly string[]): Promise<readonly string[]> {
     const waiting = [...this.#waiting.values()].sort(byPrecedence);
     const firstByDepth = new Map(waiting.toReversed().map((key) => [depthOf(key), key]));

@@ -1,8 +1,5 @@
 import type {
   Condition,
-  Entry,
-  Span,
-  Step,
   Transaction,
   TxnOutcome,
   TxnRequest,
@@ -10,7 +7,6 @@ import type {
 } from '../../client/index.ts';
 import { traitsOf, unfenced } from '../../client/internal.ts';
 import {
-  hasCode,
   type Jsonified,
   type RecipeContext,
   whenThereIsRoom,
@@ -18,8 +14,7 @@ import {
 } from '../../work/index.ts';
 import type { Keys, QueueSettings, StoredJob } from '../format/index.ts';
 import type { JobOptions } from '../producer/options.ts';
-import { LARGE_JOBS_MAX, MOVED_JOBS_MAX } from '../records/batches.ts';
-import { Access } from '../records/lookup.ts';
+import { Access } from '../records/access.ts';
 import { useReserve } from '../records/writes.ts';
 
 /** A job as its handler sees it. */
@@ -231,9 +226,8 @@ export interface WorkOptions<Data = unknown, Result = unknown, J = Job<Data>> {
   readonly concurrency?: number;
   /**
    * How many jobs may run at a time in all workers. The jobs of a dead worker count until its lease
-   * ends, and an aborted handler for up to `graceMs`. Idle workers compete for a free slot, and a
-   * loser waits for up to 0.8 s. It is stored with the queue, and null removes it. Default: the
-   * stored limit, or none.
+   * ends, and an aborted handler for up to `graceMs`. It is stored with the queue, and null removes
+   * it. Default: the stored limit, or none.
    */
   readonly globalConcurrency?: number | null;
   /**
@@ -243,11 +237,7 @@ export interface WorkOptions<Data = unknown, Result = unknown, J = Job<Data>> {
    * docs/reference/JOBS.md#pauses-between-attempts. Default: true only for a `workflow`.
    */
   readonly freeSlotInBackoff?: boolean;
-  /**
-   * While it has no job, the worker takes one that its own clerk adds, together with the
-   * `add`. The job begins about a third sooner. But other workers cannot get it if this process
-   * then blocks or exits. It excludes `rate` and `globalConcurrency`. Default: false.
-   */
+  /** @deprecated It has no effect, because each idle worker gets a new job with its `add`. */
   readonly takeOwnJobs?: boolean;
   /**
    * How many short jobs the worker may take before handlers are free: at most 1,000, or 300 for
@@ -255,10 +245,9 @@ export interface WorkOptions<Data = unknown, Result = unknown, J = Job<Data>> {
    */
   readonly prefetch?: number | boolean;
   /**
-   * All workers together begin at most `jobs` runs and retries of steps in any `perMs`, by their
-   * wall clocks. A slow worker starts its jobs late, so starts can be closer together. There is no
-   * rate for one worker or group. It is stored with the queue, and null removes it. Default: the
-   * stored rate, or none.
+   * All workers together begin at most `jobs` runs and retries of steps in any `perMs`. A slow
+   * worker starts its jobs late, so starts can be closer together. There is no rate for one worker
+   * or group. It is stored with the queue, and null removes it. Default: the stored rate, or none.
    */
   readonly rate?: { readonly jobs: number; readonly perMs: number } | null;
   /**
@@ -286,7 +275,7 @@ export interface WorkOptions<Data = unknown, Result = unknown, J = Job<Data>> {
   readonly timeoutMs?: number;
   /**
    * Gets the error of each failed run, and of each failed attempt of a step. If a worker loses its
-   * lease, the worker that recovers the job gets LEASE_LOST. A throw ends the worker. Default: a
+   * lease, the next worker that takes the job gets LEASE_LOST. A throw ends the worker. Default: a
    * process warning.
    */
   readonly onError?: (error: unknown, job: J, attempt?: FailedAttempt) => unknown;
@@ -352,7 +341,8 @@ export interface WorkerContext extends RecipeContext {
   readonly names?: ReadonlySet<string>;
   /** `globalConcurrency` and `rate` follow the queue's settings, and are never null. */
   readonly options: WorkOptions;
-  /** Its name in keys. It is never used again. */
+  readonly lease: bigint;
+  /** Its name in keys, which its lease gives. */
   readonly worker: string;
   /** Aborted when the worker must end at once. The reason says why. */
   readonly signal: AbortSignal;
@@ -373,50 +363,9 @@ export function accessOf(
   return new Access(context.clerk, context.keys, withoutTimeout(signal));
 }
 
-/** The first keys of a span. Unlike `range`, this does not make the member count all of them. */
-export async function firstEntries(
-  { clerk, signal }: Pick<WorkerContext, 'clerk' | 'signal'>,
-  span: Span,
-  options: { readonly limit: number; readonly keysOnly?: boolean },
-): Promise<Entry[]> {
-  const entries: Entry[] = [];
-  try {
-    for await (const entry of clerk.scan(span, { ...withoutTimeout(signal), ...options }))
-      entries.push(entry);
-  } catch (error) {
-    // Large values take several reads, and the first ones are enough.
-    if (entries.length === 0 || !hasCode(error, 'COMPACTED')) throw error;
-  }
-  return entries;
-}
-
-/** Moves jobs to `ready/` unchanged, and returns their number. It skips those that have left. */
-export async function makeReady(
-  context: WorkerContext,
-  transition: (keys: Keys, key: string) => Step,
-  jobs: readonly { key: string }[],
-): Promise<number> {
-  let moved = 0;
-  const moves = jobs.map(({ key }) => transition(context.keys, key));
-  // On etcd, the move of a single key takes three conditions.
-  let count = MOVED_JOBS_MAX / 2;
-  while (moves.length > 0) {
-    try {
-      const { results } = await write(context, { success: moves.slice(0, count) });
-      moved += results.filter((each) => each.type === 'move' && each.entries.length > 0).length;
-      moves.splice(0, count);
-    } catch (error) {
-      // Only the store knows the sizes of the jobs, and its own limit.
-      if (!hasCode(error, 'TOO_LARGE') || count === 1) throw error;
-      count = Math.min(Math.ceil(count / 2), LARGE_JOBS_MAX);
-    }
-  }
-  return moved;
-}
-
-/** Writes for the job `id` also in a full store. False if a condition fails. */
-export async function reserveWrite(context: WorkerContext, id: string, request: TxnRequest) {
-  const success = [...(request.success ?? []), useReserve(context.keys, id)];
+/** Writes also in a full store. False if a condition fails. */
+export async function reserveWrite(context: WorkerContext, request: TxnRequest): Promise<boolean> {
+  const success = [...(request.success ?? []), useReserve(context.keys)];
   return (await write(context, { ...request, success })).succeeded;
 }
 

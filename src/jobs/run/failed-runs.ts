@@ -1,43 +1,38 @@
-import { KvError } from '../../api/index.ts';
-import type { Condition, Step } from '../../client/index.ts';
+import { KvError, type RequeueJob } from '../../api/index.ts';
+import type { Condition, Step, TxnOutcome } from '../../client/index.ts';
 import { hasCode, isStoreSilent, warn } from '../../work/index.ts';
 import {
-  attemptsOf,
-  fanOutOrder,
-  ifReadable,
+  bodyOf,
+  dataOf,
+  endOf,
+  failedStatus,
+  fanOutOf,
+  fanOutStates,
   type JobAddress,
   type Keys,
   type Located,
-  orderOf,
+  locate,
   runsOf,
-  type Section,
   STORED_NAMES_MAX,
+  type StoredFailure,
   type StoredJob,
-  storedStatusOf,
+  statusOf,
 } from '../format/index.ts';
-import { givenGroup, withoutLane } from '../records/lanes.ts';
 import { QUEUE_LIMITS } from '../records/limits.ts';
 import { countEnd } from '../records/metrics.ts';
 import { tellParent } from '../records/parents.ts';
-import {
-  lacksData,
-  lostDataError,
-  rejoined,
-  separated,
-  withData,
-} from '../records/separate-data.ts';
 import { detailsOf, failedStepsOf, StepError } from '../records/step-error.ts';
-import { markSuspension } from '../records/writes.ts';
+import { readRows } from '../records/timeline.ts';
 import {
   afterRun,
   along,
-  backOff,
-  type Changes,
-  fail,
+  ending,
+  fenced,
   type Move,
-  putBack,
-  suspend,
-} from '../transitions/moves.ts';
+  markSuspension,
+  requeue,
+  unmark,
+} from '../records/writes.ts';
 import { accessOf, type Job, type WorkerContext, withOptions, write } from './context.ts';
 import { stackOf, textOf } from './error-text.ts';
 import { writeFailure } from './failure-queue.ts';
@@ -49,6 +44,8 @@ import { type Blame, type NextState, nextState, type RunEnd } from './retry-poli
 /** The waits of a suspended run. */
 interface Suspension {
   readonly fields: Pick<StoredJob, 'sleep' | 'retryingStep' | 'waitsFor'>;
+  /** The names that wake the job. See `RequeueJob`. */
+  readonly awaits: readonly Uint8Array[];
   /** The run has seen all events up to this revision. Absent if it awaits none. */
   readonly eventsRevision?: number | undefined;
   /** They hold until a child of `fanOut` ends that should wake the job. */
@@ -85,112 +82,101 @@ export function afterRuns(
 ): StoredJob {
   const { counters } = nextState(job, { type: 'stop', hasProgress }, { nowMs: 0, jitter: 0 });
   const rechecks = hasProgress ? undefined : job.rechecks;
-  return afterRun(job, { runs: runsOf(job) + runs, ...counters, rechecks, progress }, Date.now());
+  return afterRun(job, { runs: runsOf(job) + runs, ...counters, rechecks, progress });
 }
 
-/** Returns a changed job to the queue. False if the job has moved on. */
-export async function returnJob(
-  context: WorkerContext,
-  taken: Located,
-  changes: Changes<'putBack'> = {},
-): Promise<boolean> {
-  return (await write(context, putBack(context.keys, taken, changes, Date.now()))).succeeded;
+/** A job whose run has ended. Its handler may go on, and count for its limits, for `stoppingMs`. */
+export interface Ended extends Located {
+  readonly stoppingMs?: number;
+  /** The handler was not called during this take. */
+  readonly isUnused?: boolean;
 }
 
-/** Delays a job, or makes it ready if an event has just arrived. Null unless it is delayed now. */
+/** Stores the job, and puts it into the queue. The mark of its last suspension goes. */
+export function putBack(ended: Ended, job: StoredJob, how: Partial<RequeueJob> = {}): Move {
+  const { keys, record, stoppingMs: lingerMs = 0, isUnused = false } = ended;
+  const before = locate(keys, record).job;
+  const marks = before.suspendedBy === job.suspendedBy ? [] : unmark(keys, before);
+  const move = requeue({ ...ended, job }, { lingerMs, isUnused, ...how });
+  return fenced(ended, move, [...marks, ...markSuspension(keys, job)]);
+}
+
+/** Delays a job, or makes it ready if an event has just arrived. Null if the job has moved on. */
 export async function postpone(
   context: WorkerContext,
-  taken: Located,
+  taken: Ended,
   { dueMs, suspension }: Postponement,
   kept: Pick<StoredJob, 'lingerMs' | 'suspendedBy'> = {},
 ): Promise<Located | null> {
-  const { keys } = context;
   const end = { type: 'postponed', dueMs, hasProgress: false } as const;
   const { counters } = nextState(taken.job, end, retryPolicyOf(context));
-  const { hasSeparateData, steps } = separated(keys, taken);
-  const changes = { ...kept, ...counters, dueMs, ...suspension?.fields, hasSeparateData };
-  const job = { ...taken.job, ...changes };
-  const order = orderOf(taken.entry.key);
+  const store = async (job: StoredJob, awaits: Suspension['awaits'], compares: Condition[]) => {
+    const move = putBack(taken, job, { dueMs: job.dueMs ?? 0, awaits });
+    const { succeeded, revision } = await write(context, along(move, [], compares));
+    return succeeded ? { ...taken, job, revision } : null;
+  };
   const compares = [...(suspension?.conditions ?? [])];
   if (suspension?.eventsRevision !== undefined) {
-    const key = { prefix: keys.checkpointsOf(job.id, order, 'events') };
+    const key = { prefix: context.keys.checkpointsOf(taken.job.id, taken.order, 'events') };
     compares.push({ key, is: 'less', modRevision: suspension.eventsRevision + 1 });
   }
-  const move = suspend(keys, taken, changes, Date.now());
-  steps.push(...markSuspension(keys, job));
-  const { succeeded, revision } = await write(context, along(move, steps, compares));
-  const entry = { key: keys.dueAt(dueMs) + order, modRevision: revision };
-  if (succeeded) return { entry, job: withoutLane(job) };
-  if (compares.length === 0) return null;
-  const nowMs = Date.now();
-  const due = { ...kept, ...counters, dueMs: Math.min(dueMs, nowMs), suspendedBy: undefined };
-  await write(context, suspend(keys, taken, due, nowMs));
-  return null;
-}
-
-/** Reads a job's separate data, if it has any. */
-async function loaded(context: WorkerContext, { entry, job }: Located): Promise<Located> {
-  return { entry, job: await withData(accessOf(context), job, orderOf(entry.key)) };
-}
-
-/** Returns the jobs with their data. One whose data are gone fails, unless it has ended. */
-export async function loadOrFail(
-  context: WorkerContext,
-  jobs: readonly Located[],
-): Promise<Located[]> {
-  const all = await Promise.all(jobs.map((taken) => loaded(context, taken)));
-  for (const taken of all.filter(({ job }) => lacksData(job)))
-    await recordError(context, taken, lostDataError(context.keys, taken), 'final');
-  return all.filter(({ job }) => !lacksData(job));
+  const job = { ...taken.job, ...kept, ...counters, dueMs };
+  const delayed = await store(
+    { ...job, ...suspension?.fields },
+    suspension?.awaits ?? [],
+    compares,
+  );
+  if (delayed !== null || compares.length === 0) return delayed;
+  return await store(
+    { ...job, dueMs: Math.min(dueMs, Date.now()), suspendedBy: undefined },
+    [],
+    [],
+  );
 }
 
 /** True if the work that has just run out of time probably waited for the store. */
 export function isInOutage(context: WorkerContext, signal: AbortSignal): Promise<boolean> {
-  return isStoreSilent(context.clock, () => accessOf(context, signal).get(context.keys.paused));
+  return isStoreSilent(context.clock, () => accessOf(context, signal).get(context.keys.settings));
 }
 
-/** Records that the job's worker is gone. */
-export async function recordLostWorker(
-  context: WorkerContext,
-  found: Located,
-  worker: string,
-): Promise<void> {
+/** Records that the worker before this take has died with the job. */
+export async function recordLostWorker(context: WorkerContext, taken: Located): Promise<void> {
   const { keys } = context;
-  const taken = await loaded(context, found);
-  const { entry } = taken;
-  const order = orderOf(entry.key);
-  const rowsOfRun = async (section: Section, keysOnly: boolean, of = order) => {
-    const span = { prefix: keys.checkpointsOf(taken.job.id, of, section) };
-    const { entries } = await accessOf(context).range(span, { keysOnly });
-    return entries.filter(({ modRevision }) => modRevision > entry.modRevision);
-  };
-  const hasProgress =
-    (await rowsOfRun('steps', true)).length > 0 ||
-    (Boolean(taken.job.deaths) && (await rowsOfRun('waits', true, fanOutOrder(order))).length > 0);
+  const queue = accessOf(context);
+  const { job: before, order } = taken;
+  const place = { id: before.id, order };
+  const isNew = (ms: number): boolean => ms > (before.errorMs ?? 0);
+  const { steps, retries } = await readRows(queue, place);
+  let hasProgress = steps.values().some((row) => isNew(endOf(row)));
+  for await (const entry of before.deaths ? queue.scan(fanOutStates(keys, place)) : [])
+    hasProgress ||= isNew(fanOutOf(keys, entry).atMs);
   // Only the status has the reports of the lost run.
-  const row = await accessOf(context).get(keys.id(taken.job.id));
-  const status = row && ifReadable(() => storedStatusOf(keys, row));
-  const { progress } = status?.state === 'pending' ? status : taken.job;
-  const counted = afterRuns(taken.job, 1, hasProgress, progress);
+  const status = statusOf(keys, taken.record);
+  const { progress } = status.state === 'pending' ? status : before;
+  const counted = afterRuns(before, 1, hasProgress, progress);
   // Many jobs can be in a pause when their worker dies. An attempt that has failed clears them.
-  const attemptRows = counted.deaths ? await rowsOfRun('retries', false) : [];
-  const isCleared = attemptRows.some((row) => attemptsOf(keys, row).stack !== undefined);
+  const isCleared = retries.values().some(({ errors }) => isNew(errors?.at(-1)?.atMs ?? 0));
   const job = { ...counted, deaths: isCleared ? undefined : counted.deaths };
   const error = new KvError(
     'LEASE_LOST',
     'its worker died, or was silent for longer than leaseTtlMs',
   );
-  const end = { type: 'workerLost', wasAlone: job.aloneIn === worker, hasProgress } as const;
-  await recordError(withOptions(context, job.policy), { entry, job }, error, end);
+  const end = { type: 'workerLost', wasAlone: before.isAlone === true, hasProgress } as const;
+  await recordError(
+    withOptions(context, job.policy),
+    { ...taken, job, isUnused: true },
+    error,
+    end,
+  );
 }
 
-/** Delays the job or fails it, and tells the application. Does nothing if the job has moved on. */
+/** Delays the job or fails it, and tells the application. False if the job has moved on. */
 export async function recordError(
   context: WorkerContext,
-  taken: Located,
+  taken: Ended,
   error: unknown,
   cause: Blame | RunEnd,
-): Promise<void> {
+): Promise<boolean> {
   const { keys, options } = context;
   const end: RunEnd =
     typeof cause === 'string' ? { type: 'error', blame: cause, hasProgress: false } : cause;
@@ -200,39 +186,37 @@ export async function recordError(
   const job = { ...taken.job, ...next.counters };
   const { id, attempts: failedAttempts } = job;
   const hasFailed = next.action === 'fail';
-  const place = { entry: taken.entry, job };
-  const data = hasFailed ? rejoined(keys, place) : separated(keys, place);
   const changes = {
-    ...next.counters,
     stack: end.type === 'workerLost' ? undefined : stackOf(error),
     errorFields: end.type === 'workerLost' ? undefined : detailsOf(error),
     errorMs: Date.now(),
     error: text,
-    hasSeparateData: data.hasSeparateData,
+    dueMs: next.dueMs,
   };
-  const failedSteps = steps.length > 0 ? steps : undefined;
   const told = hasFailed ? tellParent(keys, job, { code: 'JOB_FAILED', message: text }) : [];
-  const store = (more: readonly Step[]) => {
-    if (!hasFailed) {
-      const move = backOff(keys, taken, { ...changes, dueMs: next.dueMs }, Date.now());
-      return write(context, along(move, more));
-    }
-    const last = { ...changes, failedSteps };
-    const moveFor = (cleanUp: JobAddress | null): Move =>
-      along(fail(keys, taken, { ...last, cleanUp }, Date.now()), more);
+  const store = (more: readonly Step[]): Promise<TxnOutcome> => {
+    if (!hasFailed)
+      return write(context, putBack(taken, { ...job, ...changes }, { dueMs: next.dueMs ?? 0 }));
+    const last = { ...job, ...changes, failedSteps: steps.length > 0 ? steps : undefined };
+    const moveFor = (cleanUp: JobAddress | null): Move => {
+      const failure: StoredFailure = { ...last, failedMs: Date.now(), cleanUp };
+      const texts = { status: failedStatus(failure), body: bodyOf(failure) };
+      const lingerMs = taken.stoppingMs ?? 0;
+      return fenced(taken, ending(taken, { state: 'failed', ...texts, lingerMs }), more);
+    };
     return writeFailure(context, moveFor, taken, last);
   };
-  const { succeeded } = await store([...data.steps, ...told]).catch(async (refusal: unknown) => {
+  const { succeeded } = await store(told).catch(async (refusal: unknown) => {
     if (told.length === 0 || !hasCode(refusal, 'PERMISSION_DENIED')) throw refusal;
-    const outcome = await store(data.steps);
+    const outcome = await store([]);
     const said = 'has failed, but its parent will notice that only later';
     const why = "the worker's user may not write to the parent's queue";
     warn(`${keys.whatJob(id)} ${said}, because ${why}`, refusal);
     return outcome;
   });
-  if (!succeeded) return;
+  if (!succeeded) return false;
   const attempt = next.action === 'delay' ? failedAttempts + 1 : failedAttempts;
-  const shown = (): Job => ({ ...shownJob(place, 0), attempt });
+  const shown = (): Job => ({ ...shownJob({ ...taken, job }, 0), attempt });
   if (!hasFailed) countEnd(keys, job, 'retried');
   const ended = hasFailed ? afterEnd(context, job, { error }, shown) : null;
   // A call of `child` has no attempts of its own, which `onError` could have got.
@@ -242,6 +226,7 @@ export async function recordError(
     isReported || report(context, { job: shown(), error, next, step: null }),
     ended,
   ]);
+  return true;
 }
 
 /** Tells the application of a failed run, or of a step's failed attempt. @throws as `onError`. */
@@ -293,15 +278,14 @@ export async function mayRetry(
 }
 
 /** The job after `runs` further calls have begun. Each gets its own copy of the data. */
-export function shownJob({ entry, job }: Located, runs: number): Job {
-  const { id, name, data, attempts: failedAttempts, addedMs } = job;
-  const copy = typeof data === 'object' ? JSON.parse(JSON.stringify(data)) : data;
+export function shownJob({ order, job }: Located, runs: number): Job {
+  const { id, name, group, attempts: failedAttempts, addedMs } = job;
   return {
     id,
-    key: orderOf(entry.key),
+    key: order,
     ...(name !== undefined && { name }),
-    group: givenGroup(job),
-    data: copy,
+    group,
+    data: dataOf(job),
     attempt: failedAttempts + 1,
     run: runsOf(job) + runs,
     addedAt: new Date(addedMs),

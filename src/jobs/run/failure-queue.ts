@@ -1,18 +1,19 @@
-import { KvError } from '../../api/index.ts';
+import { KvError, MOVES } from '../../api/index.ts';
 import type { Step, TxnOutcome } from '../../client/index.ts';
-import { hasCode, warn } from '../../work/index.ts';
+import { hasCode, warn, withoutTimeout } from '../../work/index.ts';
 import {
-  encode,
+  dataOf,
+  fieldsOfJob,
   type JobAddress,
   type Keys,
   type Located,
-  pendingStatus,
   type StoredFailure,
   type StoredJob,
 } from '../format/index.ts';
-import { orderStem, randomName } from '../producer/producer.ts';
-import { keptFields, keptOf } from '../records/settings.ts';
-import { add, along, type Move } from '../transitions/moves.ts';
+import { openQueue } from '../migration/index.ts';
+import { newOrder, randomName } from '../producer/producer.ts';
+import { keptOf } from '../records/settings.ts';
+import { along, type Move, movesOn, useReserve } from '../records/writes.ts';
 import { type JobFailure, type WorkerContext, write } from './context.ts';
 
 /*
@@ -64,13 +65,13 @@ export async function checkFailureQueue(context: WorkerContext, name: string): P
 }
 
 /** Null if the failure adds no job. */
-function targetOf({ keys, settings }: WorkerContext, { id, data }: StoredJob): Keys | null {
+function targetOf({ keys, settings }: WorkerContext, job: StoredJob): Keys | null {
   const { failureQueue } = settings.present;
   if (failureQueue === undefined) return null;
-  if (nestingOf(data) >= NESTED_FAILURES_MAX) {
+  if (nestingOf(dataOf(job)) >= NESTED_FAILURES_MAX) {
     const said = `a failure has passed through a failureQueue ${NESTED_FAILURES_MAX} times`;
     const advice = 'Check that no two queues name each other as failureQueue';
-    warn(`${keys.whatJob(id)}: ${said}, and adds no further job`, advice);
+    warn(`${keys.whatJob(job.id)}: ${said}, and adds no further job`, advice);
     return null;
   }
   return keys.sibling(failureQueue);
@@ -80,20 +81,25 @@ function writeWithJob(context: WorkerContext, move: Move, target: Keys, { id }: 
   const advice = `Check that ${nameOf(target)} has a worker`;
   // The warning goes on with "waits for space".
   const what = `${context.keys.whatJob(id)} has failed. ${advice}, because the new job there`;
-  return write(context, move, what).catch(async (refusal: unknown) => {
+  const commit = async (): Promise<TxnOutcome> => {
+    await openQueue(context, target, withoutTimeout(context.signal));
+    return await write(context, move, what);
+  };
+  return commit().catch(async (refusal: unknown) => {
     // The command writes several queues, so only a second one shows which right is missing.
     if (hasCode(refusal, 'PERMISSION_DENIED')) await demandRight(context, target);
     throw refusal;
   });
 }
 
-function failureOf(keys: Keys, { id, name, data }: StoredJob, last: LastError): JobFailure {
+function failureOf(keys: Keys, job: StoredJob, last: LastError): JobFailure {
+  const { id, name } = job;
   const { error, errorFields, failedSteps: [step] = [] } = last;
   return {
     queue: keys.name,
     id,
     ...(name !== undefined && { name }),
-    data,
+    data: dataOf(job),
     error,
     ...(errorFields !== undefined && { errorFields }),
     ...(step !== undefined && { step }),
@@ -103,33 +109,29 @@ function failureOf(keys: Keys, { id, name, data }: StoredJob, last: LastError): 
 /** The new job inherits what a child does. Its id is new, because a retried job can fail again. */
 function cleanUpFor(
   target: Keys,
-  { entry, job: failed }: Located,
+  { job: failed }: Located,
   data: JobFailure,
 ): { address: JobAddress; steps: Step[] } {
   const producer = randomName();
-  const order = `${orderStem(entry.modRevision, producer)}00000001`;
   const job: StoredJob = {
     id: `${producer}-1`,
     group: null,
+    priority: null,
     attempts: 0,
     addedMs: Date.now(),
-    ...keptFields(keptOf(failed), false),
-    data,
+    ...keptOf(failed),
+    json: JSON.stringify(data),
   };
-  const value = encode(job);
-  const steps = [
-    { put: target.id(job.id), value: pendingStatus(job, order) },
-    add(target, job, [{ order, value }]),
-  ];
-  return { address: { queue: target.name, id: job.id }, steps };
+  const move = { ...MOVES.add, ...fieldsOfJob(job, newOrder(producer, '1')) };
+  return { address: { queue: target.name, id: job.id }, steps: [movesOn(target, [move])] };
 }
 
-/** Deletes keys that do not exist. That needs the same right as an add, but no room. */
+/** A move that does not apply needs the same right as an add, but no room. */
 async function demandRight(context: WorkerContext, target: Keys): Promise<void> {
-  const unused = randomName();
   try {
+    await openQueue(context, target, withoutTimeout(context.signal));
     await write(context, {
-      success: [{ delete: target.id(unused) }, { delete: target.ready + unused }],
+      success: [useReserve(target)],
     });
   } catch (cause) {
     if (!hasCode(cause, 'PERMISSION_DENIED')) throw cause;

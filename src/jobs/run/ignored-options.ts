@@ -37,11 +37,9 @@ export function refuseGone(what: string, given: unknown): void {
 export function checkWorkOptions(what: string, options: WorkOptions): void {
   checkBackoff(what, options);
   const limit = (['rate', 'globalConcurrency'] as const).find((name) => options[name]);
-  for (const name of ['prefetch', 'takeOwnJobs'] as const) {
-    if (limit === undefined || !options[name]) continue;
-    const said = `${name} has no effect beside ${limit}, which must count each job at its start`;
-    throw noEffect(what, said, `remove ${name}`);
-  }
+  if (limit === undefined || !options.prefetch) return;
+  const said = `prefetch has no effect beside ${limit}, which must count each job at its start`;
+  throw noEffect(what, said, 'remove prefetch');
 }
 
 export function checkChildOptions(what: string, own: ChildOptions): void {

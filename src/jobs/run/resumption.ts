@@ -1,6 +1,5 @@
 import { eitherOf } from '../../client/internal.ts';
-import { withoutTimeout } from '../../work/index.ts';
-import type { WorkerContext } from './context.ts';
+import { accessOf, type WorkerContext } from './context.ts';
 import type { Holder, Slot } from './slots.ts';
 
 /*
@@ -13,8 +12,6 @@ import type { Holder, Slot } from './slots.ts';
 const MAY_END_RUN = {
   /** A sleep, an event or children. The run has waited in memory for a while, or it was idle. */
   outcome: true,
-  /** An aborted function of an earlier job in its group. */
-  predecessor: true,
   /** The short pause before a step's next attempt. The handler must reach its `finally`. */
   backoff: false,
   /** Room in a quota. Another run would repeat the handler's effects. */
@@ -100,15 +97,16 @@ export class Resumption {
 
   async #check(request: Request, waits: MemoryWait[], needsStart: boolean): Promise<void> {
     const { context, bookStart, checkFence } = this.#parts;
-    const { clerk, keys, options } = context;
+    const { options } = context;
     if (needsStart && options.rate !== undefined && (request.mustFinish || !this.mustEnd)) {
       const either = eitherOf(request.signal, request.mustFinish ? undefined : options.signal);
       if (!(await bookStart(either.signal).finally(either.release))) this.mustEnd = true;
     }
     if (waits.length === 0) return;
     const mayEnd = waits.some((wait) => MAY_END_RUN[wait]);
-    const pause = mayEnd ? clerk.get(keys.paused, withoutTimeout(request.signal)) : null;
-    const [paused] = await Promise.all([pause, checkFence()]);
-    if (mayEnd && (paused !== null || options.signal?.aborted === true)) this.mustEnd = true;
+    const pause = mayEnd ? accessOf(context, request.signal).look() : null;
+    const [queue] = await Promise.all([pause, checkFence()]);
+    if (mayEnd && (queue?.isPaused === true || options.signal?.aborted === true))
+      this.mustEnd = true;
   }
 }

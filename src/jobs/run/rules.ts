@@ -16,11 +16,10 @@ import {
   withMethod,
 } from '../../work/index.ts';
 import { CLEARED_STATES, type ClearOptions } from '../actions/clear.ts';
-import type { Deduplication } from '../producer/deduplication.ts';
-import type { AddOptions, JobOptions } from '../producer/options.ts';
+import type { AddOptions, Deduplication, JobOptions } from '../producer/options.ts';
 import type { ScheduleSpec } from '../producer/schedules.ts';
+import { JOB_STATES } from '../records/access.ts';
 import { QUEUE_LIMITS } from '../records/limits.ts';
-import { JOB_STATES } from '../records/lookup.ts';
 import { QUEUE } from '../records/queue-object.ts';
 import type { ChildOptions, StepOptions, WorkOptions } from './context.ts';
 import type { FanOutOptions } from './fan-out.ts';

@@ -1,28 +1,24 @@
 import type { Condition } from '../../client/index.ts';
-import { usagesOf } from '../../client/internal.ts';
+import { untilChange, usagesOf } from '../../client/internal.ts';
 import { withoutTimeout } from '../../work/index.ts';
-import { type QueueSettings, type StoredJob, settingsOf } from '../format/index.ts';
-import { untilChange } from '../records/changes.ts';
+import { GIVEN_ID_KEEP, type QueueSettings, type StoredJob, settingsOf } from '../format/index.ts';
 import { QUEUE_LIMITS } from '../records/limits.ts';
 import {
   chosenKeepMs,
   keepsHistory,
   type SettingsChanges,
   settingsWrite,
-  wasGiven,
 } from '../records/settings.ts';
 import { accessOf, type Settings, type WorkerContext, write } from './context.ts';
 
 /*
  * A worker watches its queue's settings. A watch can lag, so each take and each final failure also
- * has the condition that they are unchanged. No worker therefore passes a limit, or skips a
+ * has the condition that they are unchanged. No worker therefore uses an old `keepMs`, or skips a
  * `failureQueue`, from the revision on that has stored it.
  */
 
 /** A busy worker reads the usage of its quotas so often, if its jobs have given ids. */
 const USAGE_PAUSE_MS = 1_000;
-/** The estimate that replaces it on etcd. There, a count costs time for each key. */
-const ESTIMATE = { pauseMs: 30_000, sampledIds: 16, bytesPerId: 600 };
 
 /** The settings among the options of one call of `work`. */
 export interface OwnSettings {
@@ -50,7 +46,6 @@ export class WorkerSettings implements Settings {
   #readRevision = 0;
   /** Null until a job needs the default for given ids. */
   #usage: { readonly atMs: number; readonly hasRoom: Promise<boolean> } | null = null;
-  #usagePauseMs = USAGE_PAUSE_MS;
 
   constructor(context: Context, own: OwnSettings, listener: Listener) {
     this.#context = context;
@@ -95,7 +90,7 @@ export class WorkerSettings implements Settings {
   /** The read of the usage shares the take's message, so that no completion waits for it. */
   beforeTake(): void {
     const { clock } = this.#context;
-    if (this.#usage !== null && clock.nowMs() - this.#usage.atMs >= this.#usagePauseMs)
+    if (this.#usage !== null && clock.nowMs() - this.#usage.atMs >= USAGE_PAUSE_MS)
       void this.#readUsage();
   }
 
@@ -105,32 +100,20 @@ export class WorkerSettings implements Settings {
 
   keepMsOf(job: StoredJob): number | Promise<number> {
     const chosenMs = chosenKeepMs(job, this.present);
-    if (chosenMs !== null || !wasGiven(job, 'id')) return chosenMs ?? job.keepMs;
+    if (chosenMs !== null || job.keepMs !== GIVEN_ID_KEEP) return chosenMs ?? QUEUE_LIMITS.keepMs;
     return (this.#usage?.hasRoom ?? this.#readUsage()).then((hasRoom) =>
-      hasRoom ? QUEUE_LIMITS.givenIdKeepMs : job.keepMs,
+      hasRoom ? QUEUE_LIMITS.givenIdKeepMs : QUEUE_LIMITS.keepMs,
     );
   }
 
   #readUsage(): Promise<boolean> {
     const { clerk, clock, keys, signal } = this.#context;
     const shareMax = QUEUE_LIMITS.givenIdQuotaShareMax;
-    const hasRoom = usagesOf(clerk, keys.id(''), withoutTimeout(signal)).then((usages) =>
-      usages.length === 0
-        ? this.#hasFewIds()
-        : usages.every((each) => each.usedBytes <= shareMax * each.limitBytes),
+    const hasRoom = usagesOf(clerk, keys.root, withoutTimeout(signal)).then((usages) =>
+      usages.every((each) => each.usedBytes <= shareMax * each.limitBytes),
     );
     this.#usage = { atMs: clock.nowMs(), hasRoom };
     this.#listener.spawn(hasRoom);
     return hasRoom;
-  }
-
-  async #hasFewIds(): Promise<boolean> {
-    this.#usagePauseMs = ESTIMATE.pauseMs;
-    const queue = accessOf(this.#context);
-    const span = { prefix: queue.keys.id('') };
-    const { entries, count } = await queue.range(span, { limit: ESTIMATE.sampledIds });
-    const sampled = entries.reduce((sum, { value }) => sum + Buffer.byteLength(value), 0);
-    const bytesEach = ESTIMATE.bytesPerId + sampled / Math.max(1, entries.length);
-    return count * bytesEach <= QUEUE_LIMITS.givenIdEtcdBytesMax;
   }
 }

@@ -1,5 +1,5 @@
 import { KvError } from '../../api/index.ts';
-import type { Condition, Step } from '../../client/index.ts';
+import type { Condition, Entry, Step } from '../../client/index.ts';
 import { grouped, withoutTimeout } from '../../work/index.ts';
 import {
   afterFolder,
@@ -7,10 +7,8 @@ import {
   GUARDS,
   type GuardKind,
   guardName,
-  orderOf,
   type RowIn,
   rowOf,
-  runsOf,
   SECTIONS,
   type Section,
   type StoredCall,
@@ -42,13 +40,13 @@ export interface Call extends RunParts {
   readonly stalls: StallMonitor;
   readonly deadlocks: DeadlockSearches;
   readonly observation: RaceObservation;
-  /** The worker's lease. */
-  readonly lease: bigint;
   readonly room: () => RunRoom;
   /** The time on the worker's clock at which it was told to stop; null before. */
   readonly stoppedMs: () => number | null;
   /** Calls of the handler since the job was taken, with this one. */
   readonly calls: number;
+  /** The job's rows and events at its take. Null if they may have changed, or did not fit. */
+  readonly takenRows: readonly TakenRow[] | null;
   /** It has the handler's signal. */
   readonly stop: AbortController;
   /** Ends the call, as if the handler had thrown this. */
@@ -57,6 +55,8 @@ export interface Call extends RunParts {
   readonly resume: (lingerMs: number) => void;
   readonly failWorker: (error: unknown) => void;
 }
+
+export type TakenRow = Pick<Entry, 'key' | 'value' | 'modRevision'>;
 
 /** A job's stored steps, sleeps and waits, as one call of its handler knows them. */
 export class CheckpointStore {
@@ -91,7 +91,7 @@ export class CheckpointStore {
   constructor(call: Call) {
     this.#call = call;
     const { context, taken } = call;
-    this.#stem = context.keys.checkpointsOf(taken.job.id, null) + orderOf(taken.entry.key);
+    this.#stem = context.keys.checkpointsOf(taken.job.id, null) + taken.order;
     this.gaps = new SkippedCalls(call, this);
     this.missed = new MissedFailures(call, this);
     this.order = new OutcomeOrder(call.scheduler, this);
@@ -214,20 +214,19 @@ export class CheckpointStore {
   }
 
   /**
-   * A lost job may have lost its rows too, and must not repeat their effects. Rows are deleted
-   * together, so only a read that finds none needs a check of the fence after it.
+   * A lost job may have lost its rows too, and must not repeat their effects. So a check of the
+   * fence follows the read.
    */
   async #load(): Promise<void> {
-    const { taken, stop, scheduler, checkFence } = this.#call;
-    const expectsRows = runsOf(taken.job) > 0;
-    await Promise.all([this.#readRows(), expectsRows && checkFence()]);
-    await (expectsRows && this.rows.size > 0 ? scheduler.turn() : checkFence());
+    const { takenRows, stop, scheduler, checkFence } = this.#call;
+    await this.#readRows();
+    await (takenRows === null ? checkFence() : scheduler.turn());
     stop.signal.throwIfAborted();
     this.isLoaded = true;
   }
 
   async #readRows(): Promise<void> {
-    const { context, taken, stop } = this.#call;
+    const { context, taken, takenRows, stop } = this.#call;
     const retries = this.keyOf('retries', '');
     const steps = this.keyOf('steps', '');
     const starts = this.guardKeyOf('start', '');
@@ -238,7 +237,8 @@ export class CheckpointStore {
       to: afterFolder(steps),
     };
     const outcomes = [];
-    for await (const entry of context.clerk.scan(span, withoutTimeout(stop.signal))) {
+    const known = takenRows?.filter(({ key }) => key >= span.from && key < span.to);
+    for await (const entry of known ?? context.clerk.scan(span, withoutTimeout(stop.signal))) {
       const { key, value, modRevision } = entry;
       if (!this.#isCall(key)) {
         if (key.startsWith(starts))

@@ -5,10 +5,10 @@ import type { Group } from './deadlock-search.ts';
 
 /* A parent keeps its group busy while it waits, so a child with a group can cause a deadlock. */
 
-/** A lane is free while its job waits, but a plain group is not. */
+/** A job that waits keeps an ordered group busy, but no other one. */
 export function busyGroupsOf({ context, taken: { job } }: Call): Group[] {
   const above = job.parent?.groups ?? [];
-  const isPlain = job.group !== null && job.limit === undefined;
+  const isPlain = job.group !== null && job.groupConcurrency === undefined;
   return isPlain ? [...above, [context.keys.name, job.group]] : [...above];
 }
 

@@ -6,12 +6,10 @@ import {
   encode,
   type JobAddress,
   type JobStatus,
-  orderOf,
   type StoredAttempts,
   type StoredEvent,
   type StoredJob,
   type StoredOutcome,
-  statusOf,
   storedEventOf,
 } from '../format/index.ts';
 import { CallOrder } from '../producer/call-order.ts';
@@ -33,7 +31,7 @@ import { busyGroupsOf, checkGroup, cycleReporterOf, orderedGroupFor } from './ch
  * is the child job. The row of its attempts names that job, and `startedMs` in it shows that the
  * attempt has begun. `retry` removes that field, so the parent's next run retries the child.
  *
- * The child sends its end as an event (parents.ts). One that is deleted by hand sends none, so the
+ * The child sends its end as an event (parents.ts). One whose queue is deleted sends none, so the
  * parent also reads the child's status now and then.
  */
 
@@ -216,10 +214,7 @@ export class Child {
     for (let event = await this.#event(); event !== null; event = await this.#event()) {
       if (storedEventOf(keys, event).caught === undefined) return true;
       const { key, modRevision } = event;
-      await this.#given.store.write(
-        [{ delete: key }, useReserve(keys, taken.job.id)],
-        [{ key, modRevision }],
-      );
+      await this.#given.store.write([{ delete: key }, useReserve(keys)], [{ key, modRevision }]);
     }
     const status = await statusOfChild(this.#call, child);
     if (status?.state === 'failed')
@@ -284,7 +279,7 @@ export function parentOf(call: Call, name: string): NonNullable<StoredJob['paren
   return {
     queue: context.keys.name,
     id: taken.job.id,
-    order: orderOf(taken.entry.key),
+    order: taken.order,
     name,
     groups,
     depth: storedDepthBelow(taken),
@@ -295,8 +290,7 @@ export function statusOfChild(
   { context, stop }: Call,
   child: JobAddress,
 ): Promise<JobStatus | null> {
-  const queue = accessOf(context, stop.signal).sibling(child.queue);
-  return queue.read(queue.keys.id(child.id), statusOf);
+  return accessOf(context, stop.signal).sibling(child.queue).status(child.id);
 }
 
 export function endOf(status: JobStatus | null): ChildEnd {

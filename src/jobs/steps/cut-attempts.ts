@@ -24,7 +24,7 @@ export async function countCutAttempts(
   error: unknown,
 ): Promise<boolean> {
   const { timeoutMs = 0, attempts = QUEUE_LIMITS.attempts } = call.context.options;
-  const store = new CheckpointStore(call);
+  const store = new CheckpointStore({ ...call, takenRows: null });
   await store.loaded;
   const counted = await Promise.all(
     cut.map(async ({ scope: { step, hasInner }, tookMs }) => {

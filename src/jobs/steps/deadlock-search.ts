@@ -1,8 +1,9 @@
 import { sleep } from '../../io/index.ts';
-import { grouped, hasCode, withoutTimeout } from '../../work/index.ts';
-import { ifReadable, type JobAddress, jobOf, type Keys, statusOf } from '../format/index.ts';
+import { utf8Bytes } from '../../lib/index.ts';
+import { grouped, hasCode } from '../../work/index.ts';
+import { isPending, type JobAddress, type Keys } from '../format/index.ts';
 import { QUEUE_LIMITS } from '../records/limits.ts';
-import type { WorkerContext } from '../run/context.ts';
+import { accessOf, type WorkerContext } from '../run/context.ts';
 import { warnOfStall } from '../run/stall-monitor.ts';
 
 /*
@@ -17,13 +18,13 @@ export type Group = readonly [queue: string, group: string];
 
 /** A job in a line. Its parent and that one's ancestors keep `groups` busy. */
 export interface LinedJob {
-  readonly key: string;
+  readonly address: JobAddress;
   readonly parent: { id: string; groups?: readonly Group[] | undefined } | undefined;
 }
 
 /** A child in a line, which keeps the group of an ancestor busy. */
 interface Blocker {
-  readonly key: string;
+  readonly address: JobAddress;
   readonly parentId: string;
   /** The blocker of this child's own group; null if the search began at that group. */
   readonly behind: Blocker | null;
@@ -94,14 +95,12 @@ export class DeadlockSearches {
 
   /** Jobs may have ended since the search. */
   async #allStillWait(child: JobAddress | null, blocker: Blocker): Promise<boolean> {
-    const { clerk, keys, signal } = this.#context;
-    const read = (key: string) => clerk.getEntry(key, withoutTimeout(signal));
+    const read = ({ queue, id }: JobAddress) =>
+      accessOf(this.#context).sibling(queue).find(id, { isBrief: true });
     for (let next: Blocker | null = blocker; next !== null; next = next.behind)
-      if ((await read(next.key)) === null) return false;
-    if (child === null) return true;
-    const own = keys.sibling(child.queue);
-    const entry = await read(own.id(child.id));
-    return entry !== null && statusOf(own, entry).state === 'pending';
+      if ((await read(next.address))?.record.state !== 'waiting') return false;
+    const own = child && (await read(child));
+    return child === null || (own !== null && isPending(own.record));
   }
 }
 
@@ -121,13 +120,13 @@ export async function searchLinesWith(
   for (const [name, group] of lines) {
     const behind = search.blockers.get(name) ?? null;
     search.reads++;
-    for await (const { key, parent } of read(group)) {
+    for await (const { address, parent } of read(group)) {
       const { id = '', groups = [] } = parent ?? {};
       for (const held of groups) {
         const heldName = JSON.stringify(held);
         if (lines.has(heldName)) continue;
         lines.set(heldName, held);
-        search.blockers.set(heldName, { key, parentId: id, behind });
+        search.blockers.set(heldName, { address, parentId: id, behind });
       }
       search.reads++;
       if (hasTooManyGroups(keys, search, busy)) return search;
@@ -136,25 +135,20 @@ export async function searchLinesWith(
   return search;
 }
 
-async function* readLine(
-  { clerk, keys, signal }: WorkerContext,
-  [queue, group]: Group,
-): AsyncGenerator<LinedJob> {
-  const own = keys.sibling(queue);
+async function* readLine(context: WorkerContext, [queue, group]: Group): AsyncGenerator<LinedJob> {
+  const line = accessOf(context)
+    .sibling(queue)
+    .jobs({ list: 'waiting', group: utf8Bytes(group) });
   try {
-    for await (const entry of clerk.scan({ prefix: own.line(group) }, withoutTimeout(signal)))
-      yield { key: entry.key, parent: ifReadable(() => jobOf(own, entry))?.parent };
+    for await (const { job } of line) yield { address: { queue, id: job.id }, parent: job.parent };
   } catch (error) {
     throwUnlessExpected(error);
   }
 }
 
-/**
- * A worker needs no rights to the queues of its job's remote ancestors.
- * After a compaction, a later read of the child's status searches again.
- */
+/** A worker needs no rights to the queues of its job's remote ancestors. */
 function throwUnlessExpected(error: unknown): void {
-  if (!hasCode(error, 'PERMISSION_DENIED', 'COMPACTED')) throw error;
+  if (!hasCode(error, 'PERMISSION_DENIED')) throw error;
 }
 
 /** Warns if so, because the search then ends without an answer. */

@@ -1,19 +1,10 @@
 import { untilChange } from '../../client/internal.ts';
-import {
-  encode,
-  runsOf,
-  STORED_NAMES_MAX,
-  type StoredEvent,
-  storedEventOf,
-} from '../format/index.ts';
+import { encode, STORED_NAMES_MAX, type StoredEvent, storedEventOf } from '../format/index.ts';
+import type { Access } from '../records/access.ts';
 import { keysLeftBy, revisionOf } from '../records/changes.ts';
-import type { Access } from '../records/lookup.ts';
 import { useReserve } from '../records/writes.ts';
 import { accessOf } from '../run/context.ts';
 import type { Call, CheckpointStore } from './checkpoint-store.ts';
-
-/** A run reads so many events before it knows which ones have arrived. */
-const GUESSED_EVENTS_MAX = 4;
 
 type Arrived = StoredEvent & { readonly modRevision: number };
 
@@ -47,22 +38,33 @@ export class Events {
 
   async read(names: readonly string[]): Promise<void> {
     const fresh = names.filter((name) => !this.#arrived.has(name));
-    // A woken job usually finds its event, so reading that beside the list saves a round trip.
-    const isWoken = this.#presentRevision === 0 && runsOf(this.#call.taken.job) > 0;
-    const guessed = isWoken && fresh.length <= GUESSED_EVENTS_MAX ? fresh : [];
-    const [early] = await Promise.all([
-      Promise.all(guessed.map((name) => this.#fetch(name))),
-      this.#list(),
-    ]);
+    if (this.#useTakenRows(fresh)) return;
+    await this.#list();
     const revision = this.#presentRevision;
     // Only listed events count, because an earlier one could be missing beside a newer one.
     await Promise.all(
-      fresh.map(async (name, at) => {
-        const event = this.#present.has(name) ? (early[at] ?? (await this.#fetch(name))) : null;
+      fresh.map(async (name) => {
+        const event = this.#present.has(name) ? await this.#fetch(name) : null;
         if (event !== null) this.#arrived.set(name, event);
       }),
     );
     this.revision = revision;
+  }
+
+  /** If the take has brought one of these events, no read can find an earlier one. */
+  #useTakenRows(names: readonly string[]): boolean {
+    const { context, taken, takenRows } = this.#call;
+    // The event of a child is deleted when that child runs again.
+    if (this.#presentRevision > 0 || names.some((name) => this.#store.row('retries', name)?.child))
+      return false;
+    const wanted = new Set(names.map((name) => this.#prefix + name));
+    const rows = takenRows?.filter(({ key }) => wanted.has(key)) ?? [];
+    for (const row of rows) {
+      const event = { ...storedEventOf(context.keys, row), modRevision: row.modRevision };
+      this.#arrived.set(row.key.slice(this.#prefix.length), event);
+    }
+    if (rows.length > 0) this.revision = taken.revision;
+    return rows.length > 0;
   }
 
   async #list(): Promise<void> {
@@ -116,6 +118,6 @@ export class Events {
 
 /** Writes an event unless one has this key, also in a full store. */
 export function putEvent(call: Call, store: CheckpointStore, key: string, value: string) {
-  const reserve = useReserve(call.context.keys, call.taken.job.id);
+  const reserve = useReserve(call.context.keys);
   return store.write([{ put: key, value }, reserve], [{ key, version: 0 }]);
 }

@@ -12,13 +12,15 @@ import {
   storedValueOf,
   unreadable,
 } from '../format/index.ts';
-import { MOVED_JOBS_MAX, SHARED_CHARACTERS_MAX } from '../records/batches.ts';
+import type { Access } from '../records/access.ts';
 import { ROW_BYTES } from '../records/depth.ts';
 import { QUEUE_LIMITS } from '../records/limits.ts';
-import type { Access } from '../records/lookup.ts';
-import { fenceOf, useReserve } from '../records/writes.ts';
+import { fenceOf, SHARED_CHARACTERS_MAX, useReserve } from '../records/writes.ts';
 import { accessOf } from '../run/context.ts';
 import type { Call, CheckpointStore } from './checkpoint-store.ts';
+
+/** Ends in one command. Each takes two steps. */
+const COLLECTED_ENDS_MAX = 60;
 
 /**
  * The stored progress of a call of `fanOut`. It moves the events of children into pages, so that a
@@ -66,7 +68,7 @@ export class FanOutLog {
     let characters = 0;
     for await (const entry of this.#queue.scan(this.#keys.events)) {
       characters += entry.value.length;
-      if (batch.push(entry) < MOVED_JOBS_MAX && characters < SHARED_CHARACTERS_MAX) continue;
+      if (batch.push(entry) < COLLECTED_ENDS_MAX && characters < SHARED_CHARACTERS_MAX) continue;
       await this.#move(batch.splice(0));
       characters = 0;
     }
@@ -103,7 +105,7 @@ export class FanOutLog {
     const keys = this.#keys;
     const pending = new Set(this.pending);
     const state = { ...this.state, ends: [...this.state.ends] };
-    const steps: Step[] = [useReserve(context.keys, taken.job.id)];
+    const steps: Step[] = [useReserve(context.keys)];
     const succeeded: number[] = [];
     for (const entry of events) {
       const index = Number(entry.key.slice(keys.events.length));

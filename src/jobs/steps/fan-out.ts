@@ -10,19 +10,18 @@ import {
   fanOutOrder,
   indexName,
   NEVER_MS,
-  orderOf,
   type RowIn,
   runsOf,
   type StoredOutcome,
 } from '../format/index.ts';
 import { checkBackoff, checkTogether } from '../producer/options.ts';
 import { randomName } from '../producer/producer.ts';
-import { MOVED_JOBS_MAX, SHARED_CHARACTERS_MAX } from '../records/batches.ts';
+import type { Access } from '../records/access.ts';
 import { bytesOfJob, ROW_BYTES } from '../records/depth.ts';
 import { QUEUE_LIMITS } from '../records/limits.ts';
-import type { Access } from '../records/lookup.ts';
 import { type ChildEnd, eventOf } from '../records/parents.ts';
 import { StepError } from '../records/step-error.ts';
+import { SHARED_CHARACTERS_MAX } from '../records/writes.ts';
 import { accessOf } from '../run/context.ts';
 import type { FanOutOptions, FanOutResult } from '../run/fan-out.ts';
 import { FAN_OUT_RULES, ITEMS } from '../run/rules.ts';
@@ -47,8 +46,8 @@ import type { AwaitedEnds, Waits } from './waits.ts';
 const FAN_OUT_REFILL_SHARE = 0.05;
 /** So many children can wake a suspended parent. */
 const FAN_OUT_WAKING_MAX = 8;
-/** Children in one command. etcd takes 125 steps. */
-const FAN_OUT_ADDS_PER_WRITE = { plain: 40, inGroup: 25 };
+/** Children in one command. Each takes two steps. */
+const FAN_OUT_ADDS_PER_WRITE = 60;
 
 interface FanOutCall extends ParentsCall {
   readonly what: string;
@@ -102,13 +101,13 @@ export class FanOut {
   /** @throws KvError INVALID_ARGUMENT for children that could never start. */
   constructor(call: Call, given: FanOutCall) {
     const { keys } = call.context;
-    const { job, entry } = call.taken;
+    const { job, order } = call.taken;
     checkGroup(call, given.what, given.options);
     this.#call = call;
     this.#given = given;
     this.#queue = accessOf(call.context, call.stop.signal);
     this.#job = keys.whatJob(job.id);
-    this.#keys = fanOutKeys(keys, { id: job.id, order: orderOf(entry.key) }, given.name);
+    this.#keys = fanOutKeys(keys, { id: job.id, order }, given.name);
     this.#retries = given.store.keyOf('retries', given.name);
     this.#items = new FanOutItems(call, {
       ...given.options,
@@ -206,7 +205,7 @@ export class FanOut {
   }
 
   async #readRevision(): Promise<void> {
-    this.#revision = (await this.#queue.range(this.#queue.keys.paused)).revision;
+    this.#revision = (await this.#queue.range(this.#queue.keys.settings)).revision;
   }
 
   async #collect(log: FanOutLog): Promise<void> {
@@ -220,14 +219,14 @@ export class FanOut {
     if (log.state !== before) this.#noteProgress();
   }
 
-  /** A child sends no event if it is deleted by hand. */
+  /** A child sends no event if its queue is deleted. */
   async #findSilentEnds(log: FanOutLog): Promise<void> {
     const look = async (index: number): Promise<void> => {
       const status = await statusOfChild(this.#call, log.childAt(index));
       if (status?.state !== 'pending') await this.#tell(index, endOf(status));
     };
     for (const rest = log.pending; rest.length > 0;)
-      await Promise.all(rest.splice(0, MOVED_JOBS_MAX).map(look));
+      await Promise.all(rest.splice(0, SHARED_JOBS_MAX).map(look));
     this.#readFromMs = Date.now() + 1;
     const { siblings, options } = this.#given;
     const last = log.pending.at(-1);
@@ -249,7 +248,7 @@ export class FanOut {
       const failed = reopenedMs === undefined ? null : await log.failedIndexes();
       const { lengths } = await this.#items.measure();
       const { placeOf } = await this.#items.pairWith(log.state);
-      const most = Math.min(room, FAN_OUT_ADDS_PER_WRITE[options.group ? 'inGroup' : 'plain']);
+      const most = Math.min(room, FAN_OUT_ADDS_PER_WRITE);
       const batch: number[] = [];
       let { next } = log.state;
       for (let characters = 0; next < total && batch.length < most; next++) {
@@ -308,7 +307,7 @@ export class FanOut {
     const { queue: _queue, pendingMax: _max, itemKey: _key, ...options } = this.#given.options;
     const { isComplete, placeOf } = await this.#pairing(state);
     if (indexes.length > 0 && !isComplete) throw this.#changedItemsError(state);
-    const order = fanOutOrder(orderOf(this.#call.taken.entry.key));
+    const order = fanOutOrder(this.#call.taken.order);
     const { lengths } = await this.#items.measure();
     const sizes = indexes.map((index) => bytesOfJob() + (lengths[placeOf(index)] ?? 0));
     const bytes = sizes.reduce((sum, size) => sum + size, 0);

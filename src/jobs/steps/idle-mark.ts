@@ -20,14 +20,14 @@ export class IdleMark {
   }
 
   put(waits: StoredIdleMark, onFailure: () => void): void {
-    const { context, taken, lease } = this.#call;
-    const { clerk, keys, signal } = context;
+    const { context, taken } = this.#call;
+    const { clerk, keys, lease, signal } = context;
     const shown = JSON.stringify(waits);
     if (shown === this.#shown) return;
     this.#shown = shown;
     const value = encode({ suspendedMs: Date.now(), ...waits });
-    const put = keys.idleMarkOf(taken.entry);
-    const success = [{ put, value, lease }, useReserve(keys, taken.job.id)];
+    const put = keys.idleMarkOf(taken.job.id, taken.revision);
+    const success = [{ put, value, lease }, useReserve(keys)];
     this.#writes = this.#writes
       .then(() =>
         clerk.txn({ compares: [fenceOf(taken)], success }, unfenced(withoutTimeout(signal))),
@@ -39,7 +39,7 @@ export class IdleMark {
   remove(): Promise<unknown> {
     if (this.#shown === null) return this.#writes;
     const { context, taken, stop, checkFence, interrupt } = this.#call;
-    const steps = [{ delete: context.keys.idleMarkOf(taken.entry) }];
+    const steps = [{ delete: context.keys.idleMarkOf(taken.job.id, taken.revision) }];
     this.#shown = null;
     this.#writes = this.#writes
       .then(() => write(context, { compares: [fenceOf(taken)], success: steps, failure: steps }))

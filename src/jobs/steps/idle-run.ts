@@ -1,10 +1,10 @@
+import type { ReadJobsResult } from '../../api/index.ts';
+import { untilChange } from '../../client/internal.ts';
 import { hasOtherListener, repeatEvery, sleepOrThrow } from '../../io/index.ts';
-import { withoutTimeout } from '../../work/index.ts';
 import { runsOf, type StoredIdleMark } from '../format/index.ts';
-import { untilChange } from '../records/changes.ts';
+import { type Access, lengthsOf } from '../records/access.ts';
 import { bytesOfJob } from '../records/depth.ts';
-import { linesOf } from '../records/lanes.ts';
-import { firstEntries } from '../run/context.ts';
+import { accessOf } from '../run/context.ts';
 import { Postponement } from '../run/failed-runs.ts';
 import { SLOT_LOOK_MS } from '../run/slots.ts';
 import type { Call } from './checkpoint-store.ts';
@@ -121,35 +121,39 @@ export class IdleRun {
 
   /** Long jobs fill this worker. Another one may be free, unless ready jobs wait too. */
   async #leaveToOthers(): Promise<void> {
-    const { ready, workers } = this.#call.context.keys;
+    const queue = this.#queue;
     const ending = this.#ending;
-    const mayBeFree = !(await this.#has(ready, 1)) && (await this.#has(workers, 2));
+    const mayBeFree =
+      !hasReadyJobs(await queue.look()) && (await queue.count({ prefix: queue.keys.workers })) > 1;
     if (mayBeFree && this.#ending === ending) this.#call.interrupt(new Postponement(Date.now()));
   }
 
-  /** A taken job counts for `globalConcurrency` and occupies its lane, also while it is idle. */
+  /** A taken job counts for `globalConcurrency` and for its group, also while it is idle. */
   #followLimits(): void {
     const { context, taken, interrupt } = this.#call;
-    const { keys, options } = context;
-    const { limit } = taken.job;
     this.#closing = new AbortController();
     const { signal } = this.#closing;
-    const prefixes = options.globalConcurrency === undefined ? [] : [keys.ready];
-    if (limit !== undefined) prefixes.push(linesOf(keys, limit));
-    for (const prefix of prefixes)
-      this.#giveWayTo(prefix, signal).catch((error) => signal.aborted || interrupt(error));
+    if ((context.options.globalConcurrency ?? taken.job.groupConcurrency) !== undefined)
+      this.#giveWay(signal).catch((error) => signal.aborted || interrupt(error));
   }
 
-  /** Ends the idle time as soon as jobs stay below this prefix. */
-  async #giveWayTo(prefix: string, signal: AbortSignal): Promise<void> {
-    const { clerk, clock } = this.#call.context;
-    do {
-      const { revision: after } = await clerk.range(prefix, withoutTimeout(signal));
-      if (!(await this.#has(prefix, 1)))
-        await untilChange(clerk, { span: { prefix }, after, signal }, () => true);
+  /** Ends the idle time as soon as jobs stay kept out. */
+  async #giveWay(signal: AbortSignal): Promise<void> {
+    const { context, taken } = this.#call;
+    const { clerk, clock, keys, options } = context;
+    const hasLine = taken.job.groupConcurrency !== undefined;
+    const query = hasLine ? ({ list: 'waiting', group: taken.record.group } as const) : {};
+    for (let wasInTheWay = false; ;) {
+      const found = await accessOf(context, signal).look(query);
+      const isInTheWay =
+        (hasLine && lengthsOf(found).waiting > 0) ||
+        (options.globalConcurrency !== undefined && hasReadyJobs(found));
+      if (isInTheWay && wasInTheWay) return this.#displace();
+      wasInTheWay = isInTheWay;
+      const watched = { span: keys.journal, as: 'bytes', after: found.revision, signal } as const;
+      if (!isInTheWay) await untilChange(clerk, watched, () => true);
       await sleepOrThrow(clock, BRANCH_WAIT_MS, signal);
-    } while (!(await this.#has(prefix, 1)));
-    this.#displace();
+    }
   }
 
   #displace(): void {
@@ -157,10 +161,8 @@ export class IdleRun {
     this.onDisplaced();
   }
 
-  /** True if the prefix has at least so many keys. */
-  async #has(prefix: string, limit: number): Promise<boolean> {
-    const reader = { ...this.#call.context, signal: this.#call.stop.signal };
-    return (await firstEntries(reader, { prefix }, { keysOnly: true, limit })).length === limit;
+  get #queue(): Access {
+    return accessOf(this.#call.context, this.#call.stop.signal);
   }
 
   /** An idle run must look neither slow to operators, nor stalled to its worker. */
@@ -170,4 +172,9 @@ export class IdleRun {
     this.#call.stalls.count('handlers', isIdle ? -1 : 1);
     this.#call.activity.sinceMs = isIdle ? null : Date.now();
   }
+}
+
+function hasReadyJobs(queue: ReadJobsResult): boolean {
+  const { ahead, ready } = lengthsOf(queue);
+  return ahead + ready > 0;
 }

@@ -1,7 +1,7 @@
 import type { Transaction } from '../../client/index.ts';
 import { fencedIf, internalsOf, runInScope, type Scope, traitsOf } from '../../client/internal.ts';
 import { isCausedByStop, runInTime, withoutTimeout } from '../../work/index.ts';
-import { encode, orderOf, withField } from '../format/index.ts';
+import { encode, withField } from '../format/index.ts';
 import { ROW_BYTES } from '../records/depth.ts';
 import { HandlerTx } from '../records/handler-tx.ts';
 import { storedJson } from '../records/limits.ts';
@@ -144,7 +144,7 @@ async function callWork(step: OpenStep, tx: HandlerTx): Promise<unknown> {
   const { signal } = call.stop;
   const attempt = (store.row('retries', name)?.attempts ?? 0) + 1;
   const safeName = name.replace(NO_HEADER_TEXT, encodeURIComponent);
-  const key = `${orderOf(call.taken.entry.key)}:${safeName}`;
+  const key = `${call.taken.order}:${safeName}`;
   const given = { tx: tx.shown, key, attempt };
   const scope = new StepScope(step, tx);
   const work = async (run: StepRun): Promise<unknown> => {

@@ -10,8 +10,8 @@ export class TxRules {
   handlerTx: HandlerTx | null = null;
   readonly #call: Call;
   readonly #mark: number;
-  /** The handler's `tx` reads one revision. It is `stale` if a step may commit after that. */
-  #view: 'none' | 'fixed' | 'read' | 'stale' = 'none';
+  /** True once the handler's `tx` is tied to a revision. A later step would commit after that. */
+  hasRead = false;
 
   /** `mark` is from `markScopes`, before the handler began. */
   constructor(call: Call, mark: number) {
@@ -19,22 +19,9 @@ export class TxRules {
     this.#mark = mark;
   }
 
-  /** True once the handler's `tx` is tied to a revision. */
-  get hasRead(): boolean {
-    return this.#view !== 'none';
-  }
-
-  /** Call it before each read of the handler's `tx`. `isOwn`: the queue reads, as for an `add`. */
-  noteRead(isOwn: boolean): void {
-    if (this.#view === 'stale' && !isOwn) throw this.#staleError('tx');
-    if (!isOwn) this.#view = 'read';
-    else if (this.#view === 'none') this.#view = 'fixed';
-  }
-
   /** Call it for each call of a step. */
   noteStep(what: string): void {
-    if (this.#view === 'read') throw this.#staleError(what);
-    if (this.#view === 'fixed') this.#view = 'stale';
+    if (this.hasRead) throw this.#staleError(what);
   }
 
   /** A later run skips a finished step, and with it the writes to any other transaction. */

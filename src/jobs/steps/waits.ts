@@ -1,8 +1,9 @@
 import type { KvError } from '../../api/index.ts';
 import type { Condition } from '../../client/index.ts';
 import { onAbort, setApplicationTimer, type Timer } from '../../io/index.ts';
+import { EMPTY_BYTES, utf8Bytes } from '../../lib/index.ts';
 import { RECIPE_LIMITS, warn } from '../../work/index.ts';
-import { fanOutOrder, orderOf, STORED_NAMES_MAX } from '../format/index.ts';
+import { childSignal, fanOutOrder, STORED_NAMES_MAX } from '../format/index.ts';
 import { Postponement } from '../run/failed-runs.ts';
 import type { Admission, StepLocation } from './admission.ts';
 import type { Call, CheckpointStore } from './checkpoint-store.ts';
@@ -164,12 +165,12 @@ export class Waits {
   #stayOf({ kind, dueMs }: Wait): number {
     const nowMs = Date.now();
     const { options } = this.#call.context;
-    const { limit } = this.#call.taken.job;
+    const { groupConcurrency } = this.#call.taken.job;
     // A job in memory counts for a limit of all workers, whether it has a slot or not.
-    const isLimited = (options.globalConcurrency ?? limit) && this.#freesSlot;
+    const isLimited = (options.globalConcurrency ?? groupConcurrency) && this.#freesSlot;
     const pauseMsMax = isLimited ? LENT_PAUSE_MS_MIN : BACKOFF_IN_MEMORY_MS_MAX;
     if (kind === 'backoff' && dueMs - nowMs <= pauseMsMax) return dueMs;
-    // A worker whose clock is ahead would wake the job again at once.
+    // A leader whose clock is ahead would wake the job again at once.
     return this.#call.taken.job.dueMs === dueMs ? nowMs + CLOCK_SKEW_MS : 0;
   }
 
@@ -327,7 +328,7 @@ export class Waits {
   /** They hold until a child ends that should wake the job. */
   #conditionsOf(ends: readonly AwaitedEnds[]): Condition[] {
     const { context, taken } = this.#call;
-    const order = fanOutOrder(orderOf(taken.entry.key));
+    const order = fanOutOrder(taken.order);
     const prefix = context.keys.checkpointsOf(taken.job.id, order, 'events');
     const names = ends.flatMap((each) => each.names);
     if (names.length < STORED_NAMES_MAX)
@@ -345,9 +346,12 @@ export class Waits {
     this.#suspendedSinceMs = this.#activeMs;
     this.#call.stalls.noteSuspension();
     const conditions = this.#conditionsOf(ends);
+    const sent = waits.flatMap(({ kind, name }) => (kind === 'waitFor' ? name : []));
+    const signalOf = (name: string) => (sent.includes(name) ? utf8Bytes(name) : childSignal(name));
+    const awaits = awaited.length < STORED_NAMES_MAX ? awaited.map(signalOf) : [EMPTY_BYTES];
     const eventsRevision = events.length > 0 ? this.events.revision : undefined;
     this.#call.interrupt(
-      new Postponement(next.dueMs, { fields, eventsRevision, conditions, needsMark }),
+      new Postponement(next.dueMs, { fields, awaits, eventsRevision, conditions, needsMark }),
     );
   }
 

@@ -1,18 +1,37 @@
+import type { EndJob } from '../../api/index.ts';
+import type { Step } from '../../client/index.ts';
 import { withoutTimeout } from '../../work/index.ts';
-import { joined, packed, type Share } from '../records/batches.ts';
+import type { Located } from '../format/index.ts';
+import {
+  fenced,
+  type Move,
+  movesOn,
+  packed,
+  resultsOf,
+  SHARED_CHARACTERS_MAX,
+} from '../records/writes.ts';
 import { type WorkerContext, write } from '../run/context.ts';
 
 /*
  * A command for each completion would limit a worker with short jobs. So jobs that leave `tx` alone
- * share one transaction, which has the fences and the steps of all. Only one such transaction is
- * normally in flight, and the jobs that end meanwhile form the next one. A lone job therefore waits
- * only for the end of its turn, and batches grow with the load.
- *
- * One broken fence fails the whole transaction, so its jobs then send their own. A job still
- * completes at most once, because its completion deletes the key that its fence checks.
+ * share one command. Only one such command is normally in flight, and the jobs that end meanwhile
+ * form the next one. A lone job therefore waits only for the end of its turn, and batches grow with
+ * the load. Each move has its own fence, so a job still completes at most once.
  */
 
-interface Waiting extends Share {
+/** A share with steps counts as this long, so that a command has room for the steps of all. */
+const STEPS_CHARACTERS = SHARED_CHARACTERS_MAX / 16;
+
+/** The end of one job. */
+export interface Completion {
+  readonly taken: Located;
+  readonly move: EndJob;
+  /** They need the same fence. */
+  readonly steps: readonly Step[];
+}
+
+interface Waiting extends Completion {
+  readonly characters: number;
   readonly resolve: (isWritten: Promise<boolean> | boolean) => void;
 }
 
@@ -27,9 +46,12 @@ export class CompletionBatcher {
   }
 
   /** False if the fence is broken, perhaps by this very write. @throws KvError if it is refused. */
-  add(completion: Share): Promise<boolean> {
+  add(completion: Completion): Promise<boolean> {
+    const { move, steps } = completion;
+    const own = move.id.length + move.status.length + move.body.length;
+    const characters = steps.length === 0 ? own : 2 * own + STEPS_CHARACTERS;
     return new Promise((resolve) => {
-      if (this.#waiting.push({ ...completion, resolve }) === 1) this.#flushSoon();
+      if (this.#waiting.push({ ...completion, characters, resolve }) === 1) this.#flushSoon();
     });
   }
 
@@ -51,16 +73,26 @@ export class CompletionBatcher {
    */
   async #send(shares: readonly Waiting[]): Promise<void> {
     const context = this.#context;
-    this.#inFlight++;
-    const isWritten = await context.clerk.txn(joined(shares), withoutTimeout(context.signal)).then(
-      ({ succeeded }) => (succeeded || shares.length === 1 ? succeeded : null),
-      () => null,
+    const alone = ({ taken, move, steps }: Waiting): Move => fenced(taken, move, steps);
+    const plain = shares.filter(({ steps }) => steps.length === 0);
+    const others = shares.filter(({ steps }) => steps.length > 0);
+    const moves = movesOn(
+      context.keys,
+      plain.map(({ move }) => move),
     );
+    const success = [moves, ...others.map((share) => ({ txn: alone(share) }))];
+    this.#inFlight++;
+    try {
+      const outcome = await context.clerk.txn({ success }, withoutTimeout(context.signal));
+      for (const [at, result] of resultsOf(outcome).entries())
+        plain[at]?.resolve(result.outcome === 'ok');
+      for (const [at, result] of outcome.results.slice(1).entries())
+        others[at]?.resolve(result.type === 'txn' && result.succeeded);
+    } catch {
+      for (const share of shares)
+        share.resolve(write(context, alone(share)).then(({ succeeded }) => succeeded));
+    }
     this.#inFlight--;
-    for (const share of shares)
-      share.resolve(
-        isWritten ?? write(context, joined([share])).then(({ succeeded }) => succeeded),
-      );
     this.#flushSoon();
   }
 }

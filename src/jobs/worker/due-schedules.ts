@@ -1,14 +1,17 @@
 import type { Entry, Transaction } from '../../client/index.ts';
-import { traitsOf } from '../../client/internal.ts';
+import { traitsOf, untilChange } from '../../client/internal.ts';
+import { sleepUntil } from '../../io/index.ts';
+import { firstOf } from '../../lib/index.ts';
 import { hasCode, latestDue, warn, whenThereIsRoom, withoutTimeout } from '../../work/index.ts';
-import { scheduleOf } from '../format/index.ts';
+import { afterFolder, scheduleOf } from '../format/index.ts';
 import { CallOrder } from '../producer/call-order.ts';
 import type { JobOptions } from '../producer/options.ts';
 import { Producer } from '../producer/producer.ts';
 import { dueKeyOf, readSchedule, timesOf, writeSchedule } from '../producer/schedules.ts';
+import { PARALLEL_READS } from '../records/access.ts';
+import { unlessCut } from '../records/changes.ts';
 import { accessOf, type WorkerContext } from '../run/context.ts';
-import { followDueKeys } from './due-jobs.ts';
-import type { Assignment } from './roles.ts';
+import { type Assignment, delayMsOf } from './roles.ts';
 
 /**
  * Adds the jobs of due schedules. A job and its schedule's next time commit together, so each due
@@ -40,14 +43,12 @@ export function addScheduledJobs(context: WorkerContext, own: Assignment): Promi
     const { group, groupConcurrency }: JobOptions = stored?.options ?? {};
     return group === undefined || groupConcurrency !== undefined ? [] : [group];
   };
-  const folder = { from: keys.dueSchedules, prefix: keys.dueSchedules };
-  return followDueKeys(context, own, folder, async (entries) => {
+  return followDueKeys(context, own, async (entries) => {
     const groups = entries.length > 1 ? await Promise.all(entries.map(groupOf)) : [];
     const order = new CallOrder(context.clock);
     await Promise.all(
       entries.map((entry, at) => order.run(groups[at] ?? [], {}, () => serve(entry))),
     );
-    return entries.length > 0;
   });
 }
 
@@ -58,7 +59,7 @@ async function advance(
   dueKey: string,
   producer: Producer | null,
 ): Promise<void> {
-  const wasDueMs = keys.dueMsOf(dueKey, keys.dueSchedules);
+  const wasDueMs = keys.dueMsOf(dueKey);
   const id = dueKey.slice(dueKeyOf(keys, '', wasDueMs).length);
   const stored = await readSchedule(tx, keys, id);
   // Another worker was faster, or somebody has deleted the schedule by hand.
@@ -72,4 +73,37 @@ async function advance(
   const options = { ...stored.options, id: `${id}@${dueAt.toISOString()}`, tx };
   await producer?.add(stored.data, options, { isScheduled: true });
   writeSchedule(tx, keys, { id, wasDueMs }, nextMs === undefined ? null : { ...kept, nextMs });
+}
+
+/** Gives the due keys to `serve`. The backup does so a little later than the keeper. */
+async function followDueKeys(
+  context: WorkerContext,
+  own: Assignment,
+  serve: (entries: readonly Entry[]) => Promise<void>,
+): Promise<never> {
+  const { clerk, clock, keys } = context;
+  const { signal } = own;
+  const prefix = keys.dueSchedules;
+  const queue = accessOf(context, signal);
+  for (;;) {
+    const { revision: after } = await queue.range(keys.settings);
+    const first = await Array.fromAsync(
+      queue.scan(prefix, { keysOnly: true, limit: PARALLEL_READS }),
+    );
+    const timeOf = ({ key }: Entry): number => keys.dueMsOf(key) + delayMsOf(own);
+    const due = first.filter((entry) => timeOf(entry) <= Date.now());
+    if (due.length > 0) {
+      await serve(due);
+      continue;
+    }
+    const [next] = first;
+    const ended = new AbortController();
+    const span = { from: prefix, to: next?.key ?? afterFolder(prefix) };
+    await unlessCut(signal, ended.signal, (either) =>
+      firstOf([
+        untilChange(clerk, { span, after, signal: either }, () => true),
+        ...(next === undefined ? [] : [sleepUntil(clock, timeOf(next), either)]),
+      ]).finally(() => ended.abort()),
+    );
+  }
 }

@@ -1,341 +1,234 @@
-import { API_LIMITS } from '../../api/index.ts';
-import type { Condition, Entry, TxnOutcome, TxnRequest, WatchEvent } from '../../client/index.ts';
-import { eitherOf } from '../../client/internal.ts';
-import { abortable, onAbort, sleepOrThrow } from '../../io/index.ts';
+import {
+  JOB_LIMITS,
+  type JobMove,
+  type JobMoveResult,
+  type JobRecord,
+  MOVES,
+  type TakeJobs,
+} from '../../api/index.ts';
+import type { TxnOutcome, TxnRequest } from '../../client/index.ts';
+import { eitherOf, queueResultOf, takeWhenReady } from '../../client/internal.ts';
+import { sleep } from '../../io/index.ts';
 import { lostError } from '../../work/index.ts';
+import { type Located, locate, SECTIONS, storedEventOf, textIn } from '../format/index.ts';
 import { CallOrder } from '../producer/call-order.ts';
-import { MOVED_JOBS_MAX } from '../records/batches.ts';
-import { keysLeftBy, revisionOf, untilChange } from '../records/changes.ts';
-import { RACE_TRIES_MAX } from '../records/writes.ts';
-import { accessOf, makeReady, type WorkerContext, write } from '../run/context.ts';
-import type { FairTake } from '../run/fair-takes.ts';
-import { giveBack, take } from '../transitions/moves.ts';
-import type { GlobalLimit, GlobalRoom } from './global-limit.ts';
-import { RACE_PAUSE, RateAccount, RateBudget } from './rate.ts';
+import { waitAtMost } from '../records/changes.ts';
+import {
+  excludesOthers,
+  giveBack,
+  movesOn,
+  resultsOf,
+  SHARED_JOBS_MAX,
+} from '../records/writes.ts';
+import { accessOf, type WorkerContext, write } from '../run/context.ts';
 
 /*
- * Many workers want the same jobs, and a worker that read a job and then claimed it would often
- * lose. So a *take* is one transaction that moves the first ready keys below the worker's own
- * prefix. The store chooses the keys, so two takes never get the same job. A take succeeds only
- * while the worker's key exists, the queue is not paused, and its settings are unchanged. Limits
- * for all workers add their own conditions.
+ * A *take* is one move, and the state machine chooses its jobs within all limits. While the queue
+ * has a backlog, a worker takes at once. Otherwise the leader holds its take until there is a job.
  *
- * A take that finds fewer jobs than it asked for has seen an empty queue. The worker then watches
- * from that take's revision, so it misses no job, and takes again only after the watch has reported
- * one.
+ * A worker can freeze while its take is held. So that take is an *offer*: its jobs return to the
+ * queue unless the worker accepts them in time. A handler may begin before that commit only if the
+ * offer is provably fresh, because another worker may have run an old one's jobs already.
  */
 
-interface Listener {
-  /** Ends all waiting. */
-  readonly draining: AbortSignal;
-  /** `mayHaveJobs` has become true. */
-  readonly onJobs: () => void;
-  /** `isPaused` has become true. */
-  readonly onPaused: () => void;
-  readonly onError: (error: unknown) => void;
+/** GUARANTEES.md lets a frozen worker delay a job by a second. */
+const OFFER_MS = 750;
+/** An offer is fresh up to this age. The rest is for the way of its acceptance. */
+const FRESH_MS = 100;
+/** The leader's clock may be faster than ours by this share. */
+const DRIFT_SHARE = 0.001;
+
+/** The jobs of a take. */
+export interface Take {
+  readonly jobs: readonly Located[];
+  /** For a fresh offer: resolves to those jobs that had gone back before it was accepted. */
+  readonly lapsed?: Promise<readonly Located[]>;
 }
 
-type ReadyCount = { readonly count: number; readonly revision: number };
+const NOTHING: Take = { jobs: [] };
 
-/** The limits of one take. They belong together, although the settings can change meanwhile. */
-interface Terms {
-  readonly unchanged: Condition;
-  /** Null without `globalConcurrency`. */
-  readonly room: GlobalRoom | null;
-  readonly fair: FairTake | null;
-}
-
-/** Takes jobs for one worker. It watches an empty queue, because an empty take costs a sync. */
+/** Takes jobs for one worker. */
 export class JobFetcher {
-  /** The worker sets it to allow a take before the watch reports a job. */
+  /** False once a take has found no more jobs that it may have. */
   mayHaveJobs = true;
   /** The last take got as many jobs as it could. */
   hasBacklog = false;
-  /** A take waits for the end of the queue's pause. */
+  /** The last take has met a pause. */
   isPaused = false;
-  /** Jobs that were taken while an aborted function had a mark. */
-  readonly mayBeHeld = new WeakSet<object>();
-  /** Null without a rate. */
-  account: RateAccount | null = null;
-  /** The losers of a race for the rate spread over this time. Otherwise all would race again. */
-  #spreadMs = 0;
+  readonly #context: WorkerContext;
+  /** Ends all waiting. */
+  readonly #draining: AbortSignal;
   /** Takes and retries wait for the rate in this order, so that neither side always wins. */
   readonly #turns: CallOrder;
-  readonly #context: WorkerContext;
-  readonly #listener: Listener;
-  /** The last revision at which no job was ready. */
-  #emptyAt = 0;
-  /** The last revision at which the watch saw a ready job. */
-  #readyAt = 0;
-  #watch: AbortController | null = null;
-  /** Ends the waits for limits that no longer hold. */
+  /** Ends the waits for a rate that no longer holds. */
   #outdated = new AbortController();
-  readonly #limit: GlobalLimit;
+  /** A log time, and a time of our clock that was not later. */
+  #sample: { readonly logMs: number; readonly ownMs: number } | null = null;
 
-  constructor(context: WorkerContext, limit: GlobalLimit, listener: Listener) {
+  constructor(context: WorkerContext, draining: AbortSignal) {
     this.#context = context;
-    this.#listener = listener;
-    this.#limit = limit;
+    this.#draining = draining;
     this.#turns = new CallOrder(context.clock);
-    this.useLimits();
-    onAbort(listener.draining, () => this.#stopWatching());
   }
 
-  /** Call it after a change of the options `rate` or `globalConcurrency`. */
+  /** Call it after a change of the queue's settings. */
   useLimits(): void {
-    const { rate } = this.#context.options;
-    this.account = rate ? new RateAccount(this.#context, rate) : null;
     this.#outdated.abort();
     this.#outdated = new AbortController();
   }
 
   /**
-   * Takes up to `room` jobs, perhaps none. It waits while the queue is paused or at its rate.
+   * Takes up to `slots` jobs, perhaps none. It waits while the queue is at its rate.
    * @throws KvError LEASE_LOST if the worker's key is gone.
    */
-  async take(room: number, fair: FairTake | null): Promise<readonly Entry[]> {
-    const { options, settings } = this.#context;
-    const { draining } = this.#listener;
-    const terms = { unchanged: settings.unchanged, room: null, fair };
-    const limit = Math.min(fair?.jobs ?? room, MOVED_JOBS_MAX);
-    // Null if a condition of the take has failed.
-    const entries = await (options.rate || options.globalConcurrency
-      ? this.#takeWithinLimits(limit, terms)
-      : this.#takeNow(limit, terms));
-    if (entries !== null) {
-      this.#limit.noteTake();
-      return entries;
+  async take(wanted: Pick<TakeJobs, 'slots'> & Partial<TakeJobs>): Promise<Take> {
+    const take = async (): Promise<Take> => {
+      while (!this.#draining.aborted) {
+        const outcome = await this.#write(this.#requestFor(wanted));
+        const result = await this.#resultOf(outcome, wanted.slots);
+        if (result === null || result.waitMs === 0) return { jobs: this.#jobsOf(result) };
+        await this.#untilRate(result.waitMs, this.#draining);
+      }
+      return NOTHING;
+    };
+    return await (this.#context.options.rate ? this.#turns.run(['rate'], {}, take) : take());
+  }
+
+  /** Waits at the leader for up to `slots` jobs, until the signal. @throws KvError as `take`. */
+  async awaitOffer(slots: number, signal: AbortSignal): Promise<Take> {
+    const { clerk, clock, options } = this.#context;
+    const request = this.#requestFor({ slots, offerMs: OFFER_MS });
+    const outcome = await takeWhenReady(clerk, request, { signal });
+    if (outcome === null) {
+      // Only a take tells whether the pause has ended.
+      this.mayHaveJobs ||= this.isPaused;
+      return NOTHING;
     }
-    this.isPaused = true;
-    this.#listener.onPaused();
-    await unlessAborted(this.#untilResumed(), draining);
-    this.isPaused = false;
-    return [];
+    const jobs = this.#jobsOf(await this.#resultOf(outcome, slots));
+    if (jobs.length === 0 || signal.aborted) return { jobs };
+    const isFresh = this.#ageMsMax(queueResultOf('jobs', outcome.results[0]).logMs) < FRESH_MS;
+    const lapsed = this.accept(jobs);
+    // If the acceptance gets lost, another worker could run a job that these exclude.
+    const isLimited = options.globalConcurrency !== undefined;
+    if (isFresh && !jobs.some(({ job }) => excludesOthers(job, isLimited))) {
+      // The acceptance must leave before a handler can block this process.
+      for (let turns = 0; turns < 2; turns++) await new Promise<void>((go) => clock.defer(go));
+      return { jobs, lapsed };
+    }
+    const gone = new Set(await lapsed);
+    return { jobs: jobs.filter((taken) => !gone.has(taken)) };
+  }
+
+  /** Accepts offered jobs, and returns those that have moved on. */
+  async accept(jobs: readonly Located[]): Promise<Located[]> {
+    const moves = jobs.map(({ record, revision }) => ({
+      ...MOVES.report,
+      id: record.id,
+      revision,
+    }));
+    const results = resultsOf(await this.#write({ success: [movesOn(this.#context.keys, moves)] }));
+    const gone = jobs.filter((_, at) => results[at]?.outcome !== 'ok');
+    // On a slow link, each offer lapses.
+    this.mayHaveJobs ||= gone.length > 0;
+    return gone;
   }
 
   /** Waits until the rate allows a start, and counts it. False if the signal has aborted. */
   async bookStart(signal: AbortSignal): Promise<boolean> {
-    while (this.account !== null) {
-      const { account } = this;
-      const either = eitherOf(signal, this.#outdated.signal);
-      const booked = this.#turns.run(['rate'], {}, () => account.bookOne(either.signal));
-      const wait = unlessAborted(abortable(booked, either.signal), either.signal);
-      if ((await wait.finally(either.release)) !== null) break;
-      if (signal.aborted) return false;
-    }
-    return true;
-  }
-
-  async #takeNow(limit: number, terms: Terms): Promise<readonly Entry[] | null> {
-    return this.#jobsOf(await write(this.#context, this.#requestFor(limit, terms)), limit, terms);
-  }
-
-  async #takeWithinLimits(wanted: number, given: Terms): Promise<readonly Entry[] | null> {
-    const { account } = this;
-    const { globalConcurrency } = this.#context.options;
-    const { signal, release } = eitherOf(this.#listener.draining, this.#outdated.signal);
-    try {
-      let room: GlobalRoom | null = null;
-      if (globalConcurrency) {
-        room = await unlessAborted(this.#limit.untilRoom(globalConcurrency, signal), signal);
-        if (room === null) return [];
+    const { keys, options } = this.#context;
+    const book = async (): Promise<void> => {
+      while (options.rate && !signal.aborted) {
+        const [result] = resultsOf(await this.#write({ success: [movesOn(keys, [MOVES.book])] }));
+        if (result?.outcome !== 'limited') return;
+        await this.#untilRate(result.waitMs, signal);
       }
-      const terms = { ...given, room };
-      const limit = Math.min(wanted, room?.jobs ?? wanted);
-      const entries = await (account === null
-        ? this.#takeNow(limit, terms)
-        : this.#turns.run(['rate'], {}, () => this.#takeAtRate(limit, account, terms, signal)));
-      room?.settle?.(entries?.length ?? 0);
-      return entries;
-    } finally {
-      release();
-    }
+    };
+    await waitAtMost(this.#context.clock, this.#turns.run(['rate'], {}, book), undefined, signal);
+    return !signal.aborted;
   }
 
-  #requestFor(limit: number, { unchanged, room, fair }: Terms): Required<TxnRequest> {
-    const { keys, worker } = this.#context;
-    const marks = { range: { prefix: keys.stopping }, countOnly: true };
+  #requestFor(wanted: Partial<TakeJobs>): TxnRequest {
+    const { keys, lease, worker, settings } = this.#context;
     return {
-      compares: [
-        { key: keys.workers + worker, is: 'greater', version: 0 },
-        { key: keys.paused, version: 0 },
-        unchanged,
-        ...(room?.conditions ?? []),
-      ],
-      success: [take(keys, fair?.span ?? { prefix: keys.ready }, worker, limit), marks],
-      failure: room === null ? [] : [marks],
+      compares: [{ key: keys.workers + worker, is: 'greater', version: 0 }, settings.unchanged],
+      success: [movesOn(keys, [{ ...MOVES.take, lease, ...wanted }])],
     };
   }
 
-  /** Null if the take was refused. */
-  #jobsOf(
-    { results, revision }: TxnOutcome,
-    limit: number,
-    { room, fair }: Terms,
-  ): readonly Entry[] | null {
-    const [moved, marks] = results;
-    if (moved?.type !== 'move') {
-      const last = results.at(-1);
-      if (room !== null && last?.type === 'range' && last.count > 0) this.#limit.noteMarks();
-      return null;
+  async #write(request: TxnRequest): Promise<TxnOutcome> {
+    const ownMs = this.#context.clock.nowMs();
+    const outcome = await write(this.#context, request);
+    if (outcome.succeeded)
+      this.#sample = { logMs: queueResultOf('jobs', outcome.results[0]).logMs, ownMs };
+    return outcome;
+  }
+
+  /** Log time passes no faster than our own, so this needs no common clock. */
+  #ageMsMax(logMs: number): number {
+    if (this.#sample === null) return Number.POSITIVE_INFINITY;
+    const passedMs = this.#context.clock.nowMs() - this.#sample.ownMs;
+    return passedMs - (1 - DRIFT_SHARE) * (logMs - this.#sample.logMs);
+  }
+
+  /** Null if the settings have changed. */
+  async #resultOf(outcome: TxnOutcome, slots: number): Promise<JobMoveResult | null> {
+    const { keys, worker, settings } = this.#context;
+    const [result = null] = outcome.succeeded ? resultsOf(outcome) : [];
+    if (result === null) {
+      const [own] = await Promise.all([
+        accessOf(this.#context).get(keys.workers + worker),
+        settings.refresh(),
+      ]);
+      if (own !== null) return null;
     }
-    const { entries } = moved;
-    if (marks?.type === 'range' && marks.count > 0)
-      for (const entry of entries) this.mayBeHeld.add(entry);
-    // A take at the cursor says nothing about the front.
-    if (fair === null) this.#noteTake(entries, { limit, revision });
-    return entries;
+    if (result === null || result.outcome === 'leaseEnded') throw lostError(keys.what);
+    this.isPaused = result.outcome === 'paused';
+    this.hasBacklog = result.jobs.length === slots || mayBeCut(result.jobs);
+    this.mayHaveJobs = this.hasBacklog || result.waitMs > 0;
+    return result;
   }
 
-  #noteTake(entries: readonly Entry[], take: { limit: number; revision: number }): void {
-    this.hasBacklog = entries.length === take.limit || mayBeCut(entries);
-    if (!this.hasBacklog) return this.#watchAfter(take.revision);
-    // The member must not wake this worker instead of one that has room.
-    this.#stopWatching();
-    this.mayHaveJobs = true;
+  #jobsOf(result: JobMoveResult | null): Located[] {
+    return result?.jobs.map((record) => woken(locate(this.#context.keys, record))) ?? [];
   }
 
-  /** Null if the take was refused. */
-  async #takeAtRate(
-    room: number,
-    account: RateAccount,
-    terms: Terms,
-    signal: AbortSignal,
-  ): Promise<readonly Entry[] | null> {
-    const context = this.#context;
-    const { keys } = context;
-    const plan = await unlessAborted(this.#planTake(account, signal), signal);
-    if (plan === null) return [];
-    let { allowance } = plan;
-    let booking = allowance.book({ ready: plan.ready, room });
-    for (let tries = 0; ; tries++) {
-      const { compares, success, failure } = this.#requestFor(booking.jobs, terms);
-      const startMs = context.clock.nowMs();
-      const outcome = await write(context, {
-        compares: [...compares, ...booking.compares],
-        success: [...success, booking.step],
-        failure: [
-          { txn: { compares } },
-          { range: keys.rate },
-          { range: { prefix: keys.workers }, countOnly: true },
-          ...failure,
-        ],
-      });
-      const { results, revision } = outcome;
-      const entries = this.#jobsOf(outcome, booking.jobs, terms);
-      const [first, present, workers] = results;
-      if (entries !== null) {
-        this.#spreadMs = 0;
-        account.noteTake(entries, booking);
-        if (await allowance.confirm(booking, { jobs: entries.length, revision })) return entries;
-        await makeReady(context, giveBack, entries);
-        return [];
-      }
-      const hasLostRace = first?.type === 'txn' && first.succeeded;
-      if (!hasLostRace || present?.type !== 'range' || workers?.type !== 'range') return null;
-      allowance = new RateBudget(context, account.rate, present.entries[0] ?? null);
-      // Only about as many losers try again as the block can serve.
-      const rivals = Math.min(plan.ready, workers.count) - 1;
-      const hasChance = context.random() * rivals < allowance.blockTakes;
-      const next = hasChance ? allowance.bookFromBlock(booking.jobs) : null;
-      if (next === null || tries === RACE_TRIES_MAX) {
-        // A try is two reads and a write.
-        const tryMs = 3 * Math.max(1, context.clock.nowMs() - startMs);
-        this.#spreadMs = Math.min((workers.count - 1) * tryMs, RACE_PAUSE.maxMs);
-        return [];
-      }
-      booking = next;
-    }
-  }
-
-  /** Waits until the rate allows a take. Null if no job is ready. */
-  async #planTake(
-    account: RateAccount,
-    signal: AbortSignal,
-  ): Promise<{ allowance: RateBudget; ready: number } | null> {
-    const { clock, random } = this.#context;
-    const spread = async (): Promise<void> => {
-      if (this.#spreadMs > 0) await sleepOrThrow(clock, random() * this.#spreadMs, signal);
-    };
-    await spread();
-    let ready: ReadyCount | null = await this.#countReady();
-    while (ready?.count !== 0) {
-      const allowance = await account.next(signal);
-      if (allowance === null) {
-        ready = null;
-        await spread();
-        continue;
-      }
-      // A take since the count may have got the counted jobs.
-      if (ready === null || ready.revision < allowance.revision) ready = await this.#countReady();
-      if (ready.count > 0) return { allowance, ready: ready.count };
-    }
-    return null;
-  }
-
-  /** A rate must not count jobs that are not there. */
-  async #countReady(): Promise<ReadyCount> {
-    const span = { prefix: this.#context.keys.ready };
-    const { count, revision } = await accessOf(this.#context).range(span, { countOnly: true });
-    if (count === 0) this.#watchAfter(revision);
-    return { count, revision };
-  }
-
-  async #untilResumed(): Promise<void> {
-    const { clerk, keys, worker, settings } = this.#context;
-    const { draining: signal } = this.#listener;
-    const queue = accessOf(this.#context, signal);
-    const [own, pause] = await Promise.all([
-      queue.get(keys.workers + worker),
-      queue.range(keys.paused),
-      settings.refresh(),
-    ]);
-    if (own === null) throw lostError(keys.what);
-    const after = pause.revision;
-    if (pause.count > 0) await untilChange(clerk, { span: keys.paused, after, signal }, () => true);
-  }
-
-  #watchAfter(after: number): void {
-    const { clerk, keys } = this.#context;
-    const { draining, onJobs, onError } = this.#listener;
-    this.#spreadMs = 0;
-    this.#emptyAt = Math.max(this.#emptyAt, after);
-    // The watch's answer can overtake that of an earlier take.
-    this.mayHaveJobs = this.#readyAt > this.#emptyAt;
-    if (this.mayHaveJobs || this.#watch !== null || draining.aborted) return;
-    this.#watch = new AbortController();
-    const { signal } = this.#watch;
-    const hasJobs = (events: readonly WatchEvent[]): boolean => {
-      const news = events.filter((event) => revisionOf([event]) > this.#emptyAt);
-      if (keysLeftBy(news).size === 0) return false;
-      this.#readyAt = revisionOf(news);
-      return true;
-    };
-    const span = { prefix: keys.ready };
-    untilChange(clerk, { span, after, signal, hints: { untilKey: true } }, hasJobs).then(
-      () => {
-        if (signal.aborted) return;
-        this.#watch = null;
-        this.mayHaveJobs = true;
-        onJobs();
-      },
-      (error: unknown) => signal.aborted || onError(error),
-    );
-  }
-
-  #stopWatching(): void {
-    this.#watch?.abort();
-    this.#watch = null;
+  async #untilRate(waitMs: number, signal: AbortSignal): Promise<void> {
+    const either = eitherOf(signal, this.#outdated.signal);
+    await sleep(this.#context.clock, waitMs, either.signal).finally(either.release);
   }
 }
 
-/** Null if the signal has ended the wait. */
-function unlessAborted<T>(wait: Promise<T>, signal: AbortSignal): Promise<T | null> {
-  return wait.catch((error: unknown) => (signal.aborted ? null : Promise.reject(error)));
+/** Returns jobs whose handlers were not called. A cancel may have left a stand-in for one. */
+export async function giveBackAll(context: WorkerContext, jobs: readonly Located[]): Promise<void> {
+  for (const rest = [...jobs]; rest.length > 0;) {
+    const moves = rest
+      .splice(0, SHARED_JOBS_MAX)
+      .flatMap((taken) => [giveBack(taken), releaseOf(taken)]);
+    await write(context, { success: [movesOn(context.keys, moves)] });
+  }
 }
 
-/** A move also ends at a number of bytes, although more jobs are ready. */
-function mayBeCut(entries: readonly Entry[]): boolean {
-  const bytes = entries.reduce((sum, { key, value }) => sum + Buffer.byteLength(key + value), 0);
-  return bytes >= API_LIMITS.pageBytes / 2;
+/** Ends the stand-in for the handler of this take, if there is one. */
+export function releaseOf({ record, revision }: Located): JobMove {
+  return { type: 'release', id: record.id, revision };
+}
+
+/** The state machine wakes a job without a change of its body. It was due when its event came. */
+function woken(taken: Located): Located {
+  const { job, keys, record } = taken;
+  if (job.waitsFor === undefined) return taken;
+  const ends = job.waitsFor.map((name) => SECTIONS.events + name);
+  const row = record.steps.find(({ name }) => ends.some((end) => textIn(name).endsWith(end)));
+  if (row === undefined) return taken;
+  const { atMs } = storedEventOf(keys, {
+    key: keys.checkpoints + textIn(row.name),
+    value: textIn(row.value),
+  });
+  return { ...taken, job: { ...job, dueMs: Math.min(atMs, job.dueMs ?? atMs) } };
+}
+
+/** A take also ends at a number of bytes, although more jobs are ready. */
+function mayBeCut(jobs: readonly JobRecord[]): boolean {
+  const bytes = jobs.reduce((sum, { body, data }) => sum + body.length + data.length, 0);
+  return bytes >= JOB_LIMITS.pageBytes / 2;
 }

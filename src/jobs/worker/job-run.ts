@@ -1,9 +1,10 @@
+import { MOVES } from '../../api/index.ts';
 import { refuseOptions, unfenced } from '../../client/internal.ts';
 import { check, jsonOf, warn, withoutTimeout } from '../../work/index.ts';
-import { type Located, orderOf, pendingStatus } from '../format/index.ts';
+import { type Located, pendingStatus } from '../format/index.ts';
 import type { HandlerTx } from '../records/handler-tx.ts';
 import { QUEUE_LIMITS } from '../records/limits.ts';
-import { dueAfter, fenceOf } from '../records/writes.ts';
+import { dueAfter, movesOn } from '../records/writes.ts';
 import type { JobRun, WorkerContext } from '../run/context.ts';
 import { Postponement } from '../run/failed-runs.ts';
 import { FAN_OUT } from '../run/fan-out.ts';
@@ -60,7 +61,7 @@ export function toolsOf(sources: Sources): JobRun {
     },
     [FAN_OUT]: (name, items, options) => steps.fanOut(name, items, options),
     [SOURCES]: () => sources,
-    fencingToken: call.taken.entry.modRevision,
+    fencingToken: call.taken.revision,
     progress(value, ...more: unknown[]) {
       refuseOptions('progress', more);
       return progress.report(value, hasReport && steps.isRepeating());
@@ -123,14 +124,14 @@ export class Progress {
 
   async #send(): Promise<void> {
     const { clerk, keys, signal } = this.#context;
-    const { job, entry } = this.#taken;
+    const { job, record, revision } = this.#taken;
     const calls = unfenced(withoutTimeout(signal));
     try {
       while (!this.#isStored) {
         this.#isStored = true;
-        const value = pendingStatus({ ...job, progress: this.last }, orderOf(entry.key));
-        const success = [{ put: keys.id(job.id), value }];
-        await clerk.txn({ compares: [fenceOf({ entry })], success }, calls);
+        const status = pendingStatus({ ...job, progress: this.last });
+        const move = { ...MOVES.report, id: record.id, revision, status };
+        await clerk.txn({ success: [movesOn(keys, [move])] }, calls);
       }
     } catch (error) {
       if (!signal.aborted) this.#warn(error);

@@ -1,7 +1,7 @@
 import { traitsOf } from '../../client/internal.ts';
 import { sleepOrThrow } from '../../io/index.ts';
 import { withoutTimeout } from '../../work/index.ts';
-import { encode, orderOf, type StoredRun } from '../format/index.ts';
+import { encode, type StoredRun } from '../format/index.ts';
 import { useReserve } from '../records/writes.ts';
 import type { WorkerContext } from '../run/context.ts';
 import type { Run } from './run.ts';
@@ -19,30 +19,27 @@ export const LONG_ATTEMPTS_MAX = 3;
 
 /** `runs` gives the present runs, the oldest first. */
 export async function recordLongRuns(
-  { clerk, clock, keys, worker, signal }: WorkerContext,
-  lease: bigint,
+  { clerk, clock, keys, lease, worker, signal }: WorkerContext,
   runs: () => Iterable<Run>,
 ): Promise<never> {
   let stored = new Set<string>();
-  let orders = new Set<string>();
+  let ids = new Set<string>();
   for (;;) {
     await sleepOrThrow(clock, LONG_RUN_MS, signal);
     const entries = entriesOf(runs());
     const texts = entries.map((entry) => JSON.stringify(entry));
     // An idle run keeps its job, so readers would take its entry for that of a slow run.
     const hasIdle = [...runs()].some(
-      ({ activity, taken }) => activity.sinceMs === null && orders.has(orderOf(taken.entry.key)),
+      ({ activity, taken }) => activity.sinceMs === null && ids.has(taken.job.id),
     );
     if (!hasIdle && texts.every((text) => stored.has(text))) continue;
     const put = { put: keys.longRuns + worker, value: encode({ runs: entries }), lease };
     // A full quota must not hide that runs wait for it.
-    const success = entries.some((run) => run.waitsForRoom)
-      ? [put, useReserve(keys, worker)]
-      : [put];
+    const success = entries.some((run) => run.waitsForRoom) ? [put, useReserve(keys)] : [put];
     try {
       await clerk.txn({ success }, withoutTimeout(signal));
       stored = new Set(texts);
-      orders = new Set(entries.map(({ order }) => order));
+      ids = new Set(entries.map(({ id }) => id));
     } catch (error) {
       // The next round tries again. No job depends on this key.
       if (traitsOf(error).retry === 'never') throw error;
@@ -58,10 +55,9 @@ function entriesOf(runs: Iterable<Run>): StoredRun[] {
     if (entries.length === LONG_RUNS_MAX) break;
     if (sinceMs === null || sinceMs > latestMs) continue;
     const steps = activity.runningAttempts.filter((attempt) => attempt.sinceMs <= latestMs);
-    const { key, modRevision: revision } = taken.entry;
     entries.push({
-      order: orderOf(key),
-      revision,
+      id: taken.job.id,
+      revision: taken.revision,
       sinceMs,
       waitsForRoom: waitsForRoom || undefined,
       steps: steps.slice(0, LONG_ATTEMPTS_MAX),

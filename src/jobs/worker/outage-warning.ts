@@ -16,7 +16,7 @@ export async function warnIfUnreachable<T>(
     process.emitWarning(`${said}: ${messageOf(error)}`, kind);
   };
   const timer = clock.setTimer(RECIPE_LIMITS.outageMsMin, () => {
-    clerk.get(keys.paused, { signal: ended.signal }).catch(tell);
+    clerk.get(keys.settings, { signal: ended.signal }).catch(tell);
   });
   try {
     return await task;

@@ -1,9 +1,11 @@
+import { MOVES } from '../../api/index.ts';
 import type { Clerk } from '../../client/index.ts';
-import type { Located } from '../format/index.ts';
+import { bodyOf, type Located } from '../format/index.ts';
 import { waitAtMost } from '../records/changes.ts';
+import { fenced } from '../records/writes.ts';
 import { type WorkerContext, write } from '../run/context.ts';
 import { POISON_LOST_WORKERS } from '../run/retry-policy.ts';
-import { isolate } from '../transitions/moves.ts';
+import { giveBackAll } from './job-fetcher.ts';
 
 /* Nobody knows which of a dead worker's jobs killed it. So each of them runs alone. */
 
@@ -13,8 +15,9 @@ const ALONE_MS_MAX = 5 * 60_000;
 /** The end of the last suspect's turn. The workers of one clerk die together, in any queue. */
 const lastTurns = new WeakMap<Clerk, Promise<void>>();
 
-export function mayBePoison({ job }: Located): boolean {
-  return (job.deaths ?? 0) >= POISON_LOST_WORKERS;
+export function mayBePoison({ job, record }: Located): boolean {
+  // A loss must be recorded first.
+  return record.losses === 0 && (job.deaths ?? 0) >= POISON_LOST_WORKERS;
 }
 
 interface Stage {
@@ -39,12 +42,17 @@ export async function runAlone(
   lastTurns.set(context.clerk, turn.promise);
   try {
     if (before !== undefined) await forAWhile(before);
-    if (draining.aborted) return;
-    const { key } = taken.entry;
+    if (draining.aborted) return await giveBackAll(context, [taken]);
     // Only from now on is the job to blame for a lost worker.
-    const { move, job } = isolate(context.keys, taken, context.worker);
-    const { succeeded, revision: modRevision } = await write(context, move);
-    if (succeeded) await forAWhile(start({ entry: { key, modRevision }, job }));
+    const job = { ...taken.job, isAlone: true } as const;
+    const move = {
+      ...MOVES.report,
+      id: taken.record.id,
+      revision: taken.revision,
+      body: bodyOf(job),
+    };
+    if ((await write(context, fenced(taken, move))).succeeded)
+      await forAWhile(start({ ...taken, job }));
   } finally {
     turn.resolve();
   }

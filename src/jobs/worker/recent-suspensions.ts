@@ -1,16 +1,13 @@
 import type { Entry } from '../../client/index.ts';
+import { untilChange } from '../../client/internal.ts';
 import { sleepOrThrow } from '../../io/index.ts';
 import type { StoredJob } from '../format/index.ts';
-import { LOOK_PAUSE, untilChange } from '../records/changes.ts';
-import { PARALLEL_READS } from '../records/lookup.ts';
-import { markOfSuspension, tidy } from '../records/writes.ts';
-import { accessOf, firstEntries, reserveWrite, type WorkerContext } from '../run/context.ts';
-import { delayedJob } from '../run/wake-jobs.ts';
+import { type Access, lengthsOf, PARALLEL_READS } from '../records/access.ts';
+import { LOOK_PAUSE } from '../records/changes.ts';
+import { fenced, markOfSuspension, requeue, tidy, withoutWaits } from '../records/writes.ts';
+import { accessOf, reserveWrite, type WorkerContext, write } from '../run/context.ts';
 import { RESUMED_IDLE_MS } from '../steps/waits.ts';
-import { along, wake } from '../transitions/moves.ts';
-import { forGoneWorkers } from './lost-workers.ts';
 import type { Assignment } from './roles.ts';
-import { wakeKnownNames } from './unknown-names.ts';
 
 /*
  * A worker cannot know that a suspended handler is idle. Beside its wait, it may await a permit or
@@ -48,7 +45,7 @@ export class RecentSuspensions {
     const { clock, keys, worker } = this.#context;
     for (const minute of this.#minutes) {
       if (clock.nowMs() < (minute + 1) * MINUTE_MS + RESUMED_IDLE_MS.max) return;
-      await reserveWrite(this.#context, worker, {
+      await reserveWrite(this.#context, {
         success: [tidy(`${keys.suspended}${worker}/${minute}/`)],
       });
       this.#minutes.delete(minute);
@@ -56,35 +53,48 @@ export class RecentSuspensions {
   }
 }
 
-/** The keeper's task: wakes the marked jobs of workers that are gone, and jobs for new workers. */
+/** The keeper's task: wakes the marked jobs of workers that are gone. */
 export async function recheckJobs(context: WorkerContext, { signal }: Assignment): Promise<never> {
-  const { clerk, clock, keys } = context;
-  const limit = PARALLEL_READS;
-  const recheckAll = async (worker: string): Promise<void> => {
-    const span = { prefix: `${keys.suspended}${worker}/` };
-    for (;;) {
-      const marks = await firstEntries({ clerk, signal }, span, { keysOnly: true, limit });
-      if (marks.length === 0) return;
-      await Promise.all(marks.map((mark) => recheck(context, mark)));
-      // Most of these runs find nothing to do. They must not delay other jobs.
-      if ((await accessOf(context, signal).count({ prefix: keys.ready })) > limit)
-        await sleepOrThrow(clock, LOOK_PAUSE.maxMs, signal);
-    }
-  };
+  const { clerk, keys } = context;
+  const queue = accessOf(context, signal);
   for (;;) {
-    const after = await forGoneWorkers(context, keys.suspended, signal, recheckAll);
-    await wakeKnownNames(context, signal);
-    await untilChange(clerk, { span: { prefix: keys.workers }, after, signal }, () => true);
+    const { revision } = await queue.range(keys.settings);
+    for (let after: string | undefined; ;) {
+      const [mark] = await Array.fromAsync(
+        queue.scan(keys.suspended, { after, keysOnly: true, limit: 1 }),
+      );
+      if (mark === undefined) break;
+      const [worker = ''] = mark.key.slice(keys.suspended.length).split('/');
+      // A worker registers before it leaves a mark.
+      if ((await queue.count(keys.workers + worker)) === 0)
+        await recheckAll(context, queue, worker);
+      after = `${worker}/~`;
+    }
+    const watched = { span: { prefix: keys.workers }, after: revision, signal };
+    await untilChange(clerk, watched, (events) => events.some(({ type }) => type === 'delete'));
   }
 }
 
-async function recheck(context: WorkerContext, { key }: Entry): Promise<void> {
-  const { keys } = context;
-  const id = key.slice(keys.suspended.length).split('/').slice(2).join('/');
-  const place = await delayedJob(context, id);
-  const success = [{ delete: key }];
-  if (place === null || markOfSuspension(keys, place.job) !== key)
-    return void (await reserveWrite(context, id, { success }));
-  const rechecks = (place.job.rechecks ?? 0) + 1;
-  await reserveWrite(context, id, along(wake(keys, place, Date.now(), { rechecks }), success));
+async function recheckAll(context: WorkerContext, queue: Access, worker: string): Promise<void> {
+  const { clock, keys, signal } = context;
+  const limit = PARALLEL_READS;
+  const recheck = async ({ key }: Entry): Promise<void> => {
+    const place = await queue.find(key.slice(keys.suspended.length).split('/').slice(2).join('/'));
+    const success = [{ delete: key }];
+    if (place?.record.state !== 'delayed' || markOfSuspension(keys, place.job) !== key)
+      return void (await reserveWrite(context, { success }));
+    const rechecks = (place.job.rechecks ?? 0) + 1;
+    const job = { ...withoutWaits(place.job), dueMs: Date.now(), rechecks };
+    await write(context, fenced(place, requeue({ ...place, job }), success));
+  };
+  for (;;) {
+    const marks = await Array.fromAsync(
+      queue.scan(`${keys.suspended}${worker}/`, { keysOnly: true, limit }),
+    );
+    if (marks.length === 0) return;
+    await Promise.all(marks.map(recheck));
+    // Most of these runs find nothing to do. They must not delay other jobs.
+    if (lengthsOf(await queue.look()).ahead > limit)
+      await sleepOrThrow(clock, LOOK_PAUSE.maxMs, signal);
+  }
 }

@@ -1,16 +1,13 @@
-import { eitherOf, hasCode } from '../../client/internal.ts';
+import { eitherOf, hasCode, untilChange } from '../../client/internal.ts';
 import { lostError, withoutTimeout } from '../../work/index.ts';
-import { untilChange } from '../records/changes.ts';
 import type { WorkerContext } from '../run/context.ts';
 
 /*
- * Workers divide the queue's maintenance by the order of their keys. Repeating a task changes
- * nothing, so two workers may briefly have the same role.
+ * The state machine does the upkeep of jobs. The workers divide the rest by the order of their keys.
+ * Repeating a task changes nothing, so two workers may briefly have the same role.
  *
- *   keeper   the first worker makes due jobs ready, recovers the jobs of lost workers, and repairs
- *            the queue after keys were deleted by hand
- *   backup   the second does the first two tasks a little later, because the keeper may be frozen
- *   other    the others look for overdue jobs now and then
+ *   keeper   the first worker adds the jobs of schedules, and looks after suspended and failed jobs
+ *   backup   the second adds those jobs a little later, because the keeper may be frozen
  */
 
 /** A periodic task pauses so long for each read of its last round, so it adds little load. */
@@ -28,8 +25,6 @@ export interface Assignment {
   readonly role: Role;
   /** Ends reads and waits. Writes use the worker's signal, so that their outcome is reported. */
   readonly signal: AbortSignal;
-  /** The number of workers before this one, as of the last change among its neighbours. */
-  rank: number;
 }
 
 /**
@@ -47,12 +42,10 @@ export async function followRole(
   let assignment: Assignment | undefined;
   let end = (): void => {};
   for (;;) {
-    const { entries, count, revision: after } = await clerk.range(upToOwn, options);
+    const { entries, revision: after } = await clerk.range(upToOwn, options);
     if (entries[0]?.key !== own) throw lostError(keys.what);
-    const rank = count - 1;
     const role = LEADING_ROLES[entries.length - 1] ?? 'other';
-    if (assignment?.role === role) assignment.rank = rank;
-    else {
+    if (assignment?.role !== role) {
       end();
       const ended = new AbortController();
       const either = eitherOf(signal, ended.signal);
@@ -60,7 +53,7 @@ export async function followRole(
         ended.abort();
         either.release();
       };
-      assignment = { role, rank, signal: either.signal };
+      assignment = { role, signal: either.signal };
       start(assignment);
     }
     const from = entries[LEADING_ROLES.length]?.key ?? keys.workers;

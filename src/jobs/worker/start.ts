@@ -11,34 +11,32 @@ import {
   whenThereIsRoom,
   withoutTimeout,
 } from '../../work/index.ts';
-import type { Keys } from '../format/index.ts';
-import type { WithProducer } from '../producer/shared-producer.ts';
+import { type Keys, workerNameOf } from '../format/index.ts';
+import { openQueue } from '../migration/index.ts';
 import { nameOfQueue } from '../records/queue-object.ts';
 import type { SettingsChanges } from '../records/settings.ts';
 import type { JobHandler, JobHandlers, QueueWorker, WorkOptions } from '../run/context.ts';
 import { checkWorkOptions, refuseMisplaced } from '../run/ignored-options.ts';
 import { HANDLERS, RATE_RULES, WORK_RULES } from '../run/rules.ts';
 import { warnIfUnreachable } from './outage-warning.ts';
-import { newWorkerName } from './prefetch.ts';
 import { Worker, type WorkerSetup } from './worker.ts';
 
 type WatchedQueue = Parameters<ReturnType<typeof simulator>['worker']>[0];
 
 interface QueueParts extends RecipeContext {
   readonly keys: Keys;
-  readonly withProducer: WithProducer;
   /** The options of the queue object. */
   readonly kept: Pick<SettingsChanges, 'keepMs' | 'keepHistory'>;
 }
 
 /** Leads to the worker of one call of `work`, which is replaced with its lease. */
 interface WorkerHandle {
-  present: Pick<Worker, 'resize' | 'takeIfIdle'> | null;
+  present: Pick<Worker, 'resize'> | null;
 }
 
 /** See `Queue.work`. A wrong argument rejects the result. */
 export function startWorker(
-  { withProducer, kept, ...context }: QueueParts,
+  { kept, ...context }: QueueParts,
   watched: WatchedQueue,
   handlers: JobHandler | JobHandlers,
   given: WorkOptions,
@@ -69,14 +67,7 @@ export function startWorker(
       rate: rate && { jobs: rate.jobs, perMs: rate.perMs },
     };
     const own = { changes, isStored: false };
-    await withProducer(async ({ workers }) => {
-      workers.add(handle);
-      try {
-        await work({ ...context, handler, own, ...(names && { names }), options }, handle);
-      } finally {
-        workers.delete(handle);
-      }
-    });
+    await work({ ...context, handler, own, ...(names && { names }), options }, handle);
   };
   return Object.defineProperty(run(), 'concurrency', {
     get: () => options.concurrency ?? 1,
@@ -94,19 +85,22 @@ async function work(setup: WorkerSetup, handle: WorkerHandle): Promise<void> {
   const { clerk, keys, options } = setup;
   const { signal, leaseTtlMs: ttlMs = RECIPE_LIMITS.leaseTtlMs } = options;
   const isStopped = (): boolean => signal?.aborted === true;
-  let worker: Worker | null = null;
   while (!isStopped()) {
     let key: LeasedKey | null = null;
     try {
+      const opening = openQueue(setup, keys, { ...withoutTimeout(signal), waits: true });
+      if (opening !== null) await warnIfUnreachable(setup, opening);
       const lease = await whenThereIsRoom(setup, keys.what, signal, () =>
         warnIfUnreachable(setup, clerk.lease({ ttlMs, ...withoutTimeout(signal) })),
       );
-      const followsOutage: boolean = worker?.metOutage === true;
-      const name = newWorkerName(options);
-      key = new LeasedKey(setup, { key: keys.workers + name, lease, ownsLease: true });
-      worker = new Worker(setup, name, key);
+      key = new LeasedKey(setup, {
+        key: keys.workers + workerNameOf(lease.id),
+        lease,
+        ownsLease: true,
+      });
+      const worker = new Worker(setup, key);
       handle.present = worker;
-      return await worker.work(followsOutage);
+      return await worker.work();
     } catch (error) {
       if (isStopped() && (key === null || hasCode(error, 'CLOSED'))) return;
       // The worker does not know which jobs it holds now. A new worker settles that.

@@ -1,24 +1,23 @@
-import type { Condition, Entry } from '../../client/index.ts';
+import type { Condition } from '../../client/index.ts';
 import { warnOnce } from '../../io/index.ts';
 import { withoutTimeout } from '../../work/index.ts';
 import { ifReadable, type Located, type StoredJob, storedWorkerOf } from '../format/index.ts';
-import { MOVED_JOBS_MAX } from '../records/batches.ts';
-import { readableJob } from '../records/lookup.ts';
-import { firstEntries, reserveWrite, type WorkerContext, write } from '../run/context.ts';
-import { along, defer, wake } from '../transitions/moves.ts';
+import { PARALLEL_READS } from '../records/access.ts';
 import {
   DEFERRAL_PAUSE,
   lastFailureOf,
   unknownNameError,
   unknownNamesDueMs,
-  waitReasonOf,
-} from '../transitions/wait-reason.ts';
+} from '../records/wait-reason.ts';
+import { along, movesOn, requeue, withoutWaits } from '../records/writes.ts';
+import { accessOf, type WorkerContext, write } from '../run/context.ts';
+import { putBack } from '../run/failed-runs.ts';
 import { MAINTENANCE_MS_PER_READ } from './roles.ts';
 
 /*
  * A worker puts back a job whose name it lacks. Another worker may know the name, and be free a
  * moment later, so the pause is short and random. But each worker's key lists its names. If none
- * has this one, the job waits for minutes, and the keeper wakes it when such a worker arrives.
+ * has this one, the job waits for minutes, until such a worker arrives and wakes it.
  */
 
 /** A worker's key lists the names of its handlers if they fit into this length. */
@@ -53,7 +52,7 @@ export class UnknownNames {
     this.#context = context;
   }
 
-  /** The job must not wait for a predecessor any more. */
+  /** That counts neither a run nor an attempt, and costs no `rate`. */
   async defer(taken: Located): Promise<void> {
     const context = this.#context;
     const { keys } = context;
@@ -63,7 +62,8 @@ export class UnknownNames {
     const { mayKnow, condition } = await this.#workers();
     const nowMs = Date.now();
     const error = lastFailureOf(taken.job) ?? said;
-    const until = (dueMs: number) => defer(keys, taken, { dueMs, error, after: undefined }, nowMs);
+    const job = { ...withoutWaits(taken.job), error, isDeferred: true } as const;
+    const until = (dueMs: number) => putBack({ ...taken, isUnused: true }, job, { dueMs });
     if (!mayKnow(taken.job)) {
       const move = along(until(unknownNamesDueMs(nowMs)), [], [condition]);
       if ((await write(context, move)).succeeded) return;
@@ -89,29 +89,18 @@ export class UnknownNames {
   }
 }
 
-/** The keeper's task after the arrival of a worker: wakes the jobs that have got a handler. */
-export async function wakeKnownNames(context: WorkerContext, signal: AbortSignal): Promise<void> {
-  const { clerk, keys } = context;
+/** The task of a worker that has arrived: wakes the jobs that have waited for its handlers. */
+export async function wakeKnownNames(context: WorkerContext): Promise<void> {
   const firstMs = unknownNamesDueMs(Date.now());
-  let workers: Promise<Workers> | undefined;
-  const wakeIfKnown = async (entry: Entry): Promise<void> => {
-    const place = readableJob(keys, entry);
-    if (place === null || waitReasonOf(place.job).type !== 'unknownName') return;
-    workers ??= readWorkers(context);
-    if ((await workers).mayKnow(place.job))
-      await reserveWrite(context, place.job.id, wake(keys, place, Date.now()));
-  };
   // A worker whose clock is ahead may have chosen the second time.
-  for (const prefix of [firstMs, unknownNamesDueMs(firstMs)].map((ms) => keys.dueAt(ms))) {
-    for (let from = prefix; ;) {
-      const page = await firstEntries(
-        { clerk, signal },
-        { prefix, from },
-        { limit: MOVED_JOBS_MAX },
-      );
-      if (page.length === 0) break;
-      await Promise.all(page.map(wakeIfKnown));
-      from = `${page.at(-1)?.key}\0`;
+  for (const fromMs of [firstMs, unknownNamesDueMs(firstMs)]) {
+    const query = { list: 'delayed', fromMs, limit: PARALLEL_READS } as const;
+    for await (const { places } of accessOf(context).pages(query)) {
+      const moves = places
+        .filter(({ job }) => job.isDeferred && hasHandler(context.names, job))
+        .map((place) => requeue({ ...place, job: withoutWaits(place.job) }));
+      if (moves.length > 0) await write(context, { success: [movesOn(context.keys, moves)] });
+      if (places.at(-1)?.record.dueMs !== fromMs) break;
     }
   }
 }

@@ -26,19 +26,17 @@ export function queueText(
   const part = 'type' in request ? request : request.query;
   const steps = part.type === 'txn' ? part.success : [part];
   const queueOf = (step: (typeof steps)[number]): WatchedQueue | undefined => {
-    const key = 'key' in step ? step.key : 'range' in step ? step.range.from : [];
+    const key =
+      'key' in step ? step.key : 'range' in step ? step.range.from : 'root' in step ? step.root : [];
     return [...queues].find(([root]) => Buffer.from(key).includes(root))?.[1];
   };
   const queue = steps.map(queueOf).find(Boolean);
   if (queue === undefined) return null;
   const own = steps.filter((step) => queueOf(step) === undefined && step.type !== 'txn');
   if (own.length > 0) return `commit ${stepsText(own)}`;
-  // If `send` tries to wake the job itself, its notice is the alternative to that.
-  const alternatives = steps.flatMap((each) => (each.type === 'txn' ? each.failure : []));
-  for (const step of [...steps, ...alternatives]) {
-    const [, notice] =
-      step.type === 'put' ? Buffer.from(step.key).toString().split(queue.notices) : [];
-    if (notice !== undefined) return `sends job ${notice.replace('/', ' the event ')}`;
+  for (const move of steps.flatMap((step) => (step.type === 'jobs' ? step.moves : []))) {
+    if (move.type === 'send' && move.value.length > 0)
+      return `sends job ${Buffer.from(move.id)} the event ${Buffer.from(move.name)}`;
   }
   return `${'type' in request ? 'updates' : 'reads'} ${queue.what}`;
 }
