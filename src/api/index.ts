@@ -141,6 +141,15 @@ export {
 } from './queues/journal.ts';
 export { JOB_LIMITS } from './queues/limits.ts';
 export * from './queues/moves.ts';
+export {
+  CARRIED_FOLDER,
+  CONVERTER_KEY,
+  isOldValue,
+  OLD_FOLDERS,
+  placesOf,
+  type QueuePlace,
+  SEAL_REFUSALS,
+} from './queues/old-keys.ts';
 export { jobReference, referenceKindOf } from './queues/references.ts';
 export { STOPPING_BYTE } from './queues/validate.ts';
 export {

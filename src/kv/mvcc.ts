@@ -39,6 +39,7 @@ import { COUNT_LIMITS, type KvLimits } from './limits.ts';
 import { keysAt, valueAt } from './mvcc-past.ts';
 import { PastCountCache } from './past-counts.ts';
 import { portionsOf } from './portions.ts';
+import { markIfUnconverted } from './queues/seal.ts';
 import {
   type FoundKey,
   isInKeyOrder,
@@ -464,6 +465,7 @@ export class Mvcc {
       head: keptValue ? this.valueOf(before) : EMPTY_BYTES,
       tail: put.value,
     });
+    markIfUnconverted(this, key, put.value);
     return { type: 'put', revision: this.visibleRevision, prevKv: previous };
   }
 

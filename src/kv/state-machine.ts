@@ -64,6 +64,8 @@ import {
   writePositionRow,
 } from './position.ts';
 import { dueQueues, firstQueueTimes, type QueueTimes } from './queues/directory.ts';
+import { outlookOf, type QueueOutlook } from './queues/outlook.ts';
+import { refusalOfOldRange } from './queues/seal.ts';
 import { keepReceipt } from './receipt.ts';
 import { decodedCall, decodedCommand, errorOf, NOT_A_COMMAND, refuse } from './refusals.ts';
 import { hashText } from './row-hash.ts';
@@ -179,6 +181,11 @@ export class KvStateMachine {
   /** Checks the sender's rights against the current state. Null if allowed. */
   refusalOf(sender: Sender, need: AccessNeed): KvError | null {
     return this.#guard.refusalOf(sender, need);
+  }
+
+  /** Null unless the range has the old keys of a queue in a sealed namespace. */
+  refusalOfWatch(range: KeyRange): KvError | null {
+    return refusalOfOldRange(this.#mvcc, range);
   }
 
   /** Null until a leader records the members. Each change creates a new object. */

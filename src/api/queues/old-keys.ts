@@ -46,6 +46,7 @@ export const SEAL_REFUSALS = {
 } as const;
 
 const VALUE_HEAD_BYTES = 40;
+const PLACES_MAX = 4;
 const STEM = Uint8Array.from('queue/', (letter) => letter.charCodeAt(0));
 const PLACE = new RegExp(
   `queue/(?=([^/]+/)(${[...Object.keys(OLD_FOLDERS), CARRIED_FOLDER, CONVERTER_KEY]
@@ -68,11 +69,17 @@ export interface QueuePlace {
 export function placesOf(key: Uint8Array): readonly QueuePlace[] {
   if (!hasStem(key)) return NOWHERE;
   const text = bytesKey(key);
-  return Array.from(text.matchAll(PLACE), ({ index, 1: name = '', 2: folder = '' }) => {
-    const queues = text.slice(0, index + STEM.length);
+  const places: QueuePlace[] = [];
+  PLACE.lastIndex = 0;
+  while (places.length < PLACES_MAX) {
+    const found = PLACE.exec(text);
+    if (found === null) break;
+    const [, name = '', folder = ''] = found;
+    const queues = text.slice(0, PLACE.lastIndex);
     const root = queues + name;
-    return { queues, root, folder, rest: text.slice(root.length + folder.length) };
-  }).slice(0, 4);
+    places.push({ queues, root, folder, rest: text.slice(root.length + folder.length) });
+  }
+  return places;
 }
 
 /** Each put and read asks, so it makes no string. */

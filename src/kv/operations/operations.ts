@@ -15,6 +15,7 @@ import type { Compaction } from '../compaction/compaction.ts';
 import { keyLimitAt, rulesAt } from '../levels.ts';
 import type { KvLimits } from '../limits.ts';
 import type { Mvcc } from '../mvcc.ts';
+import { deleteWithSeals, refuseOldKeys } from '../queues/seal.ts';
 import { errorOf, refuse } from '../refusals.ts';
 import { allOrNothing } from './all-or-nothing.ts';
 import { changeLease, endLease, fixLeases, type LeaseParts } from './lease-commands.ts';
@@ -73,6 +74,7 @@ export class Operations {
       else refuse(yield* validateInSteps(operation, raised));
       this.#guard.demandOperation(rights, operation);
       if (operation.type === 'skip') return { type: 'skip' };
+      if (operation.type !== 'txn') refuseOldKeys(this.#mvcc, operation);
       if (raised !== null) yield* this.#mvcc.preparationOf(operation) ?? [];
       fixLeases(operation, this.#parts.leases, level);
       this.#mvcc.begin(raised);
@@ -102,7 +104,7 @@ export class Operations {
       case 'append':
         return this.#mvcc.append(operation);
       case 'delete':
-        return allOrNothing(this.#mvcc, (mvcc) => mvcc.delete(operation));
+        return allOrNothing(this.#mvcc, (mvcc) => deleteWithSeals(mvcc, operation));
       case 'txn':
         return allOrNothing(
           this.#mvcc,

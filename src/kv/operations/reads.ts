@@ -14,6 +14,7 @@ import { atOnce, unreachable, type Work } from '../../lib/index.ts';
 import type { AccessGuard } from '../access/guard.ts';
 import type { Leases } from '../leases.ts';
 import type { Mvcc } from '../mvcc.ts';
+import { refuseOldRange } from '../queues/seal.ts';
 import { isInKeyOrder } from '../range.ts';
 import { errorOf, refuse } from '../refusals.ts';
 import type { Sessions } from '../sessions/sessions.ts';
@@ -78,6 +79,7 @@ function* resultOf(
   refuse(validateQuery({ serializable, query }));
   const rights = guard.rightsOf(caller);
   guard.demandQuery(rights, query);
+  if ('range' in query) refuseOldRange(mvcc, query.range);
   const { revision } = mvcc;
   mvcc.beginQuery(answerBytesMax);
   switch (query.type) {

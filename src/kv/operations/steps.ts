@@ -15,6 +15,7 @@ import { briefCopy, briefKey, unreachable, type Work } from '../../lib/index.ts'
 import { keyLimitAt } from '../levels.ts';
 import type { Mvcc } from '../mvcc.ts';
 import type { OpenQueues } from '../queues/open-queues.ts';
+import type { SealCheck } from '../queues/seal.ts';
 import { readKeyRow } from '../rows.ts';
 import type { RowMeter } from './row-meter.ts';
 
@@ -24,6 +25,7 @@ import type { RowMeter } from './row-meter.ts';
 export interface TxnParts {
   /** Null for a query, which holds up no write, and at older feature levels. */
   readonly meter: RowMeter | null;
+  readonly seal: SealCheck;
   readonly queues: () => OpenQueues;
 }
 
@@ -31,7 +33,7 @@ export interface TxnParts {
 export function* executeComputed(
   mvcc: Mvcc,
   step: ComputedStep,
-  { meter, queues }: TxnParts,
+  { meter, seal, queues }: TxnParts,
 ): Work<ComputedResult> {
   switch (step.type) {
     case 'increment':
@@ -39,8 +41,10 @@ export function* executeComputed(
     case 'move':
       return yield* executeMove(mvcc, step, meter);
     case 'jobs':
+      yield* seal.beforeMoves(step);
       return queues().execute(step);
     case 'readJobs':
+      yield* seal.beforeRead(step.root);
       return queues().read(step);
     default:
       return unreachable(step);

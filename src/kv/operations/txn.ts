@@ -13,6 +13,7 @@ import { deletionsSince } from '../deletions.ts';
 import { rulesAt } from '../levels.ts';
 import type { Mvcc } from '../mvcc.ts';
 import { OpenQueues } from '../queues/open-queues.ts';
+import { deleteWithSeals, SealCheck } from '../queues/seal.ts';
 import { type KeyRow, readChangeId } from '../rows.ts';
 import { ChangeSearch } from './change-search.ts';
 import type { RowMeter } from './row-meter.ts';
@@ -42,7 +43,8 @@ type Step = Exclude<TxnOperation, Txn> | { readonly type: 'nested'; readonly pla
  */
 export function* executeTxn(mvcc: Mvcc, txn: Txn, meter: Meter = null): Work<TxnResult> {
   const open: { queues?: OpenQueues } = {};
-  const parts = { meter, queues: () => (open.queues ??= new OpenQueues(mvcc)) };
+  const seal = new SealCheck(mvcc, txn);
+  const parts = { meter, seal, queues: () => (open.queues ??= new OpenQueues(mvcc)) };
   const plan = yield* planTxn(mvcc, txn, parts);
   if (operationsOf(plan) > 1) mvcc.tally.txns++;
   const result = yield* runPlan(mvcc, plan, parts);
@@ -87,7 +89,7 @@ function* runStep(mvcc: Mvcc, step: Step, parts: TxnParts): Work<TxnOperationRes
     case 'append':
       return mvcc.append(step);
     case 'delete':
-      return yield* mvcc.delete(step);
+      return yield* deleteWithSeals(mvcc, step);
     case 'range': {
       const result = yield* parts.meter?.range(mvcc, step) ?? mvcc.range(step);
       // Copy the views, because later operations may change their table.
@@ -118,6 +120,7 @@ function* holdAll(mvcc: Mvcc, compares: readonly Compare[], parts: TxnParts): Wo
       if (mvcc.shouldPause()) yield;
       const { range, relation, operand } = compare;
       if (operand.target === 'job') {
+        yield* parts.seal.beforeRead(range.from);
         const revision = parts.queues().revisionOf(range.from, operand.id);
         if (!fits(revision - operand.value, relation)) return false;
         continue;
