@@ -64,7 +64,6 @@ import {
   writePositionRow,
 } from './position.ts';
 import { dueQueues, firstQueueTimes, type QueueTimes } from './queues/directory.ts';
-import { outlookOf, type QueueOutlook } from './queues/outlook.ts';
 import { refusalOfOldRange } from './queues/seal.ts';
 import { keepReceipt } from './receipt.ts';
 import { decodedCall, decodedCommand, errorOf, NOT_A_COMMAND, refuse } from './refusals.ts';
