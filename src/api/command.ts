@@ -272,6 +272,8 @@ export interface Changes {
   readonly untilKey?: true;
   /** A hint: the member may leave out changes whose value does not start with these bytes. */
   readonly valuePrefix?: Uint8Array;
+  /** A hint: the member may leave out writes of a queue's journal without a line of this job. */
+  readonly jobId?: Uint8Array;
   /** A hint: while the query lags, the member may gather changes until they have this size. */
   readonly gatheredBytes?: number;
 }
@@ -289,6 +291,11 @@ export interface Query {
   readonly page?: true;
   /** The answer to a short range also has `usages`. */
   readonly withUsages?: true;
+  /**
+   * Makes a transaction with one take a *held take*. The member waits at most so long until the
+   * take can get a job, and then proposes it without a session. Otherwise it answers with a skip.
+   */
+  readonly holdMs?: number;
   /**
    * A range or transaction is TOO_LARGE if it costs more than an answer of this size. The door can
    * then read it in pieces. Never sent. Default: the state machine's own limit.

@@ -130,6 +130,7 @@ export {
   within,
 } from './operations.ts';
 export { MOVES, READ_JOBS } from './queues/defaults.ts';
+export { heldTakeOf } from './queues/held-take.ts';
 export {
   checkpointsOf,
   decodeJournal,

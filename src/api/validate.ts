@@ -3,6 +3,7 @@ import type { Command, Operation, Query, Txn, TxnOperation } from './command.ts'
 import { API_LIMITS, type RequestLimits } from './limits.ts';
 import { isReadTxn, rowOf, stepRowOf } from './operations.ts';
 import { writesTwice } from './overlap.ts';
+import { validateHeldTake } from './queues/held-take.ts';
 import { JOB_LIMITS } from './queues/limits.ts';
 import { validateJobCondition } from './queues/validate.ts';
 import { compareBytesOf, type OperationSize } from './sizes.ts';
@@ -70,7 +71,11 @@ function withLongKeys({ requestBytesMax, txnOperationsMax }: RequestLimits): Che
 }
 
 /** Null when the query is well-formed. */
-export function validateQuery({ query }: Query): Refusal | null {
+export function validateQuery({ query, holdMs }: Query): Refusal | null {
+  if (holdMs !== undefined) {
+    if (query.type !== 'txn') return invalid('only a transaction can be held');
+    return atOnce(validateTxn(query, LONG_KEYS)) ?? validateHeldTake(query, holdMs);
+  }
   switch (query.type) {
     case 'range':
       return validateRange(query.range, LONG_KEYS);

@@ -10,10 +10,11 @@ import {
   type Refusal,
   type RequestLimits,
   sizeOf,
+  type Txn,
   validateOperation,
   validateQuery,
 } from '../api/index.ts';
-import type { Clock, Random } from '../io/index.ts';
+import { type Clock, onAbort, type Random, type Timer } from '../io/index.ts';
 import { EMPTY_BYTES, sharedTimeLimit } from '../lib/index.ts';
 import { expectSignal } from './arguments.ts';
 import { clarify } from './clarify.ts';
@@ -27,7 +28,7 @@ import { Reservations } from './coordination/reservations.ts';
 import type { Rivals } from './coordination/rivals.ts';
 import { SuspendDetector } from './coordination/suspensions.ts';
 import { newWaiters } from './coordination/waiters.ts';
-import { asRefusal } from './error-traits.ts';
+import { asRefusal, hasCode } from './error-traits.ts';
 import { type ClerkEvents, ObservedChannels } from './events.ts';
 import { answerTo, forCaller } from './for-caller.ts';
 import { inDoubt } from './in-doubt.ts';
@@ -272,6 +273,34 @@ export class ClerkCore {
     return await answerTo(answer);
   }
 
+  /** See `takeWhenReady`. A skip stands for a take that has not run, or whose answer is lost. */
+  async take(txn: Txn, signal: AbortSignal | undefined): Promise<Answer> {
+    const { takeHoldMs: holdMs, takeWithdrawalMs } = CLERK_LIMITS;
+    const patience = this.#patience('take', { timeoutMs: 2 * holdMs });
+    const query = { serializable: false, holdMs, query: txn };
+    refuse('take', validateQuery(query));
+    if (signal?.aborted === true) return NO_TAKE;
+    const body = { type: 'query', query } as const;
+    const question = { what: 'take', body, local: true, executed: null, waitMs: holdMs };
+    const read = this.#polls.open(question, patience);
+    let timer = null as Timer | null;
+    const withdraw = (): void => {
+      timer = this.#clock.setTimer(takeWithdrawalMs, () => read.answer(NO_TAKE));
+      read.withdraw(NO_TAKE);
+    };
+    const forgetSignal = signal && onAbort(signal, withdraw);
+    this.#link.wake();
+    try {
+      return await answerTo(read.call.promise);
+    } catch (error) {
+      if (hasCode(error, 'DEADLINE_NOT_APPLIED', 'CANCELLED_NOT_APPLIED')) return NO_TAKE;
+      throw error;
+    } finally {
+      forgetSignal?.();
+      timer?.cancel();
+    }
+  }
+
   /** Executes a keep-alive, which is idempotent and needs no seq. It overtakes all other calls. */
   async repeat(what: string, operation: Operation, options: CallOptions): Promise<Answer> {
     const patience = this.#patience(what, options);
@@ -503,6 +532,8 @@ export class ClerkCore {
     });
   }
 }
+
+const NO_TAKE: Answer = { type: 'skip' };
 
 const MAY_HAVE_RUN = 'an expired session of this name may have run the write';
 

@@ -57,5 +57,6 @@ export {
   type Recording,
   type SharedAttempt,
 } from './shared-attempt.ts';
+export { takeWhenReady } from './take-when-ready.ts';
 export { lazyInstruments } from './telemetry.ts';
 export { watchWrites } from './write-watch.ts';

@@ -36,6 +36,10 @@ export const CLERK_LIMITS = {
   readsQueueMax: 100_000,
   /** Poll interval of an idle watch. Each answer also reports progress. */
   watchWaitMs: 5_000,
+  /** A member holds an idle worker's take for so long. */
+  takeHoldMs: 5_000,
+  /** The wait for the answer to a withdrawn take, which may bring jobs. */
+  takeWithdrawalMs: 500,
   /** A lagging watch asks for more after a quick answer, and for less after a slow one. */
   gatheredAnswer: { quickMs: 750, slowMs: 1_500 },
   /** Poll interval of a `LiveMap` that lags, and must soon learn that it has caught up. */

@@ -76,6 +76,7 @@ export function namespaced(core: Core, prefix: Uint8Array, as: ValueAs): Core {
       const inner = { ...query, query: keys.query(query.query) };
       return keys.answer(await core.ask(what, inner, options));
     },
+    take: (txn, signal) => core.take(within(txn, prefix), signal),
     async poll(query, signal) {
       return keys.answer(await core.poll(rangeWithin(query, prefix), signal));
     },

@@ -64,6 +64,7 @@ import {
   writePositionRow,
 } from './position.ts';
 import { dueQueues, firstQueueTimes, type QueueTimes } from './queues/directory.ts';
+import { outlookOf, type QueueOutlook } from './queues/outlook.ts';
 import { refusalOfOldRange } from './queues/seal.ts';
 import { keepReceipt } from './receipt.ts';
 import { decodedCall, decodedCommand, errorOf, NOT_A_COMMAND, refuse } from './refusals.ts';
@@ -276,6 +277,18 @@ export class KvStateMachine {
     return dueQueues(this.#tables, now, limit);
   }
 
+  /**
+   * The roots of the queues that got moves in the last batch, as `bytesKey` spells them. The value
+   * is true if a tick has taken jobs back from a worker. It is a hint, and no part of the state.
+   */
+  get movedQueues(): ReadonlyMap<string, boolean> {
+    return this.#tables.movedQueues;
+  }
+
+  queueOutlook(root: string, nowMs: number): QueueOutlook {
+    return outlookOf(this.#tables, root, nowMs);
+  }
+
   /** See `Sessions.keptBytes`. */
   get keptAnswerBytes(): number {
     return this.#sessions.keptBytes;
@@ -323,6 +336,7 @@ export class KvStateMachine {
     const preparation = this.#compaction.preparation();
     if (preparation !== null) yield* preparation;
     this.#isApplying = true;
+    if (this.movedQueues.size > 0) this.#tables.movedQueues.clear();
     this.#time.advance({ term, timeMs }, this.level);
     this.#sessions.endExpired(this.level);
     if (this.#index === 0 && this.level > FIRST_LEVEL) this.#saveCluster();

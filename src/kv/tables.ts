@@ -116,6 +116,8 @@ interface JournalEntry {
  */
 export class Tables {
   readonly tally: OperationTally = newTally();
+  /** See `KvStateMachine.movedQueues`. */
+  readonly movedQueues = new Map<string, boolean>();
   readonly creationOrders = new CreationOrders();
   readonly effort: Effort;
   readonly #pauses: PauseLimits;
@@ -347,6 +349,11 @@ export class Tables {
     this.#historyBytes += draft.#historyBytes;
     const names = Object.keys(this.tally) as (keyof OperationTally)[];
     for (const name of names) this.tally[name] += draft.tally[name];
+    for (const [root, hasReturned] of draft.movedQueues) this.noteMoves(root, hasReturned);
+  }
+
+  noteMoves(root: string, hasReturnedJobs: boolean): void {
+    this.movedQueues.set(root, hasReturnedJobs || this.movedQueues.get(root) === true);
   }
 
   // ── hash ─────────────────────────────────────────────────────────────────────────────────────

@@ -11,8 +11,12 @@
  *   quiet-ranges.ts  remembers which ranges did not change, for watchers that come back
  *   polls.ts         a clerk's waiting query: a cursor that ends after one delivery
  *   gathered.ts      the pages that a lagging poll has gathered for it
+ *   journal-filter.ts  finds the writes of a queue's journal that concern one job
  *   key-waiters.ts   polls of competing consumers, of which a new key wakes one
+ *   held-takes.ts    the takes of idle workers, of which a ready job wakes one
  */
 export type { Follower, Part, WatcherCounts } from './cursor.ts';
+export { HeldTakes } from './held-takes.ts';
 export { WatchHub } from './hub.ts';
+export { HELD_TAKE_LIMITS } from './limits.ts';
 export { Polls, type WaitingQuery } from './polls.ts';

@@ -29,3 +29,17 @@ export const WATCH_LIMITS = {
 } as const;
 
 export type WatchLimits = { readonly [Name in keyof typeof WATCH_LIMITS]: number };
+
+/** Limits of the takes that one member holds. */
+export const HELD_TAKE_LIMITS = {
+  /** Their approximate memory, which is enough for about 100,000. More are OVERLOADED. */
+  bytesMax: 128 * 1024 * 1024,
+  overheadBytes: 768,
+  /** Their conditions are tested so long after a change of any key. */
+  conditionsMs: 100,
+  /** Different conditions in one such test. */
+  conditionTestsMax: 500,
+  rateWaitMsMax: 60_000,
+  /** A longer command is not searched for adds. Its jobs are taken in the next entry. */
+  searchedBytesMax: 64 * 1024,
+} as const;

@@ -22,6 +22,7 @@ import { type Bookmark, Bookmarks } from './bookmarks.ts';
 import type { Follower, Part } from './cursor.ts';
 import { GatheredBytes, GatheredEvents, withoutPrevious } from './gathered.ts';
 import type { WatchHub } from './hub.ts';
+import { concernsJob, jobKeyOf } from './journal-filter.ts';
 import { type FirstKey, type KeyWaiter, KeyWaiters } from './key-waiters.ts';
 import { memoryOf } from './quiet-ranges.ts';
 
@@ -53,6 +54,8 @@ export interface PollsParts {
 
 interface Poll extends Follower {
   readonly query: WaitingQuery;
+  /** Its hint `jobId`. */
+  readonly job: string | null;
   readonly caller: Sender;
   readonly reply: Reply;
   readonly timer: Timer;
@@ -125,10 +128,11 @@ export class Polls {
     if (isFull) return void reply(refusals.overloaded);
     const range = copyOf(asked.range);
     const from = this.#hub.skipQuiet(range, asked.from);
-    const { valuePrefix } = asked;
+    const { valuePrefix, jobId, ...rest } = asked;
     const poll: Poll = {
       mark: this.#bookmarks.find({ range, from, skip: skipIn(from, asked) }),
-      query: { ...asked, range, ...(valuePrefix && { valuePrefix: new Uint8Array(valuePrefix) }) },
+      query: { ...rest, range, ...(valuePrefix && { valuePrefix: new Uint8Array(valuePrefix) }) },
+      job: jobId === undefined ? null : jobKeyOf(jobId),
       waiter: null,
       gathered: null,
       quietFrom: asked.skip > 0 ? asked.from + 1 : asked.from,
@@ -182,7 +186,7 @@ export class Polls {
 
   #deliver(poll: Poll, events: readonly ChangeEvent[], next: number): void {
     const { query } = poll;
-    if (!isWanted(query, events)) {
+    if (!isWanted(poll, events)) {
       poll.quietFrom = next;
       return;
     }
@@ -355,8 +359,11 @@ function skipIn(revision: number, { from, skip }: WaitingQuery): number {
 }
 
 /** The rest of a revision that was split is always wanted. */
-function isWanted({ valuePrefix, skip }: WaitingQuery, events: readonly ChangeEvent[]): boolean {
-  if (valuePrefix === undefined || skip > 0) return true;
+function isWanted({ query, job }: Poll, events: readonly ChangeEvent[]): boolean {
+  const { valuePrefix, skip } = query;
+  if (skip > 0) return true;
+  if (job !== null) return concernsJob(events, job);
+  if (valuePrefix === undefined) return true;
   return events.some(({ kv }) => equalBytes(kv.value.subarray(0, valuePrefix.length), valuePrefix));
 }
 

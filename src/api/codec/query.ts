@@ -25,18 +25,21 @@ const CHANGES = mapped(
     untilKey: flag(7),
     valuePrefix: bytes(8),
     gatheredBytes: uint(9),
+    jobId: bytes(10),
   }),
-  ({ untilKey, valuePrefix, gatheredBytes, ...fields }): Changes => ({
+  ({ untilKey, valuePrefix, gatheredBytes, jobId, ...fields }): Changes => ({
     ...fields,
     from: fields.from || null,
     ...(untilKey && { untilKey }),
     ...(valuePrefix.length > 0 && { valuePrefix }),
     ...(gatheredBytes > 0 && { gatheredBytes }),
+    ...(jobId.length > 0 && { jobId }),
   }),
   (query) => ({
     untilKey: false,
     valuePrefix: EMPTY_BYTES,
     gatheredBytes: 0,
+    jobId: EMPTY_BYTES,
     ...query,
     from: query.from ?? 0,
   }),
@@ -59,13 +62,14 @@ export function decodeResolve(bytes: Uint8Array): Resolve {
 export function writeQuery(
   writer: ProtoWriter,
   field: number,
-  { serializable, page, withUsages, query }: Query,
+  { serializable, page, withUsages, holdMs = 0, query }: Query,
 ): void {
   const start = writer.begin(field);
   writer.bool(1, serializable);
   BODY.write(writer, query);
   writer.bool(8, page === true);
   writer.bool(9, withUsages === true);
+  writer.uint(10, holdMs);
   writer.end(start);
 }
 
@@ -73,14 +77,17 @@ export function readQuery(reader: ProtoReader): Query {
   let serializable = false;
   let page = false;
   let withUsages = false;
+  let holdMs = 0;
   let query: Query['query'] | null = null;
   while (reader.next()) {
     if (reader.field === 1) serializable = reader.bool();
     else if (reader.field === 8) page = reader.bool();
     else if (reader.field === 9) withUsages = reader.bool();
+    else if (reader.field === 10) holdMs = reader.uint();
     else query = BODY.readField(reader) ?? query;
   }
   if (query === null) throw reader.error('query without body');
+  if (holdMs > 0) return { serializable, holdMs, query };
   if (withUsages) return { serializable, ...(page && { page }), withUsages, query };
   return page ? { serializable, page, query } : { serializable, query };
 }

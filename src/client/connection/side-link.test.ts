@@ -18,6 +18,7 @@ test.each([
   const original = {
     call: Object({ timeoutMs: 1_000, promise: new Promise(() => {}) }),
     answer: vi.fn(),
+    withdraw: vi.fn(),
   };
   const body = { type: 'query', query: { serializable: false, query: rangeOf('k', {}) } } as const;
   side.escort({ what: 'get', body, local: false, executed: null }, original);

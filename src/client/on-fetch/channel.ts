@@ -251,7 +251,7 @@ function takeBatch(backlog: Backlog, bytesMax: number): Batch {
 }
 
 function waitMsOf(body: ExecuteRequest['body'] | undefined): number {
-  return body?.type === 'query' && body.query.query.type === 'changes'
-    ? body.query.query.waitMs
-    : 0;
+  if (body?.type !== 'query') return 0;
+  const { query, holdMs = 0 } = body.query;
+  return query.type === 'changes' ? query.waitMs : holdMs;
 }

@@ -102,9 +102,7 @@ export class Outbox {
         batchBytes = 0;
       }
       const { body } = outgoing;
-      batch.push(
-        forwardTo !== null && body.type === 'command' ? { id, body, forwardTo } : { id, body },
-      );
+      batch.push(forwardTo !== null && needsLeader(body) ? { id, body, forwardTo } : { id, body });
       batchBytes += outgoing.bytes;
     }
     if (batch.length > 0) channel.send(batch);
@@ -132,4 +130,8 @@ export class Outbox {
     }
     return null;
   }
+}
+
+function needsLeader(body: ExecuteRequest['body']): boolean {
+  return body.type === 'command' || (body.type === 'query' && body.query.holdMs !== undefined);
 }

@@ -27,12 +27,16 @@ interface Read extends Question {
   readonly call: Call<Answer>;
   /** Request id of a query while it is at a member; otherwise null. */
   sentAs: number | null;
+  /** The answer that takes the place of a retry, once the read was withdrawn. */
+  instead?: Answer;
 }
 
 /** A pending read, which its owner may answer from elsewhere. */
 export interface OpenRead {
   readonly call: Call<Answer>;
   answer(answer: Answer): void;
+  /** Ends the wait at the member, whose answer still counts. Without one, it gets `instead`. */
+  withdraw(instead: Answer): void;
 }
 
 /** Requests outside the session's order: queries, and repetitions of commands long executed. */
@@ -76,7 +80,15 @@ export class Reads implements Source {
   /** Like `ask`. */
   open(question: Question, patience: Patience): OpenRead {
     const read = this.#add(question, patience);
-    return { call: read.call, answer: (answer) => void this.#answered(read, answer) };
+    return {
+      call: read.call,
+      answer: (answer) => void this.#answered(read, answer),
+      withdraw: (instead) => {
+        read.instead = instead;
+        if (read.sentAs === null) this.#answered(read, instead);
+        else this.#withdraw(read.sentAs);
+      },
+    };
   }
 
   get isFull(): boolean {
@@ -185,7 +197,8 @@ export class Reads implements Source {
   }
 
   #retry(read: Read): void {
-    if (!read.call.settled) this.#unsent.push(read);
+    if (read.instead !== undefined) this.#answered(read, read.instead);
+    else if (!read.call.settled) this.#unsent.push(read);
   }
 
   #forget(read: Read): void {

@@ -1,6 +1,7 @@
 import {
   type Command,
   encodeCommand,
+  isErrorAnswer,
   type Operation,
   type Query,
   type Reply,
@@ -10,8 +11,9 @@ import {
 import { type Clock, Pacer } from '../../io/index.ts';
 import { KV_LIMITS, type KvLimits, KvStateMachine } from '../../kv/index.ts';
 import { rethrow } from '../../lib/index.ts';
+import { QueueTicks } from '../../server/upkeep/queue-ticks.ts';
 import { memoryStore } from '../../store/index.ts';
-import { Polls, WatchHub } from '../../watch/index.ts';
+import { HeldTakes, Polls, WatchHub } from '../../watch/index.ts';
 
 import type { Backend } from './fake-cluster.ts';
 import { refusal } from './fake-store.ts';
@@ -19,7 +21,7 @@ import { refusal } from './fake-store.ts';
 /** How often log time moves by itself, so that leases end, milliseconds. */
 const TICK_MS = 100;
 
-/** The real state machine and the server's watch hub. Commands apply directly, without a log. */
+/** The real state machine, watch hub, held takes and ticks. Commands apply without a log. */
 export class MachineBackend implements Backend {
   readonly machine: KvStateMachine;
   /** The refusal for reads that need confirmation. If null, a quorum confirms them. */
@@ -29,6 +31,7 @@ export class MachineBackend implements Backend {
   /** Queries that came, confirmed or not. */
   queries: Query['query'][] = [];
   readonly #polls: Polls;
+  readonly #takes: HeldTakes;
   readonly #clock: Clock;
   readonly #listeners = new Set<() => void>();
   #index = 0;
@@ -39,6 +42,23 @@ export class MachineBackend implements Backend {
       limits: { ...KV_LIMITS, ...limits },
     });
     this.#clock = clock;
+    const parts = {
+      clock,
+      machine: () => this.machine,
+      logTimeMs: () => Math.floor(clock.nowMs()),
+    };
+    this.#takes = new HeldTakes({
+      ...parts,
+      execute: (command, reply) => clock.defer(() => this.#apply([command]).forEach(reply)),
+    });
+    const ticks = new QueueTicks({
+      ...parts,
+      leads: () => true,
+      run: (operation, done) => {
+        done(!isErrorAnswer(this.execute({ type: 'operation', session: null, operation })));
+      },
+    });
+    this.#listeners.add(() => this.#takes.applied()).add(() => ticks.look());
     const auth = () => this.machine.auth.state;
     this.#polls = new Polls({
       hub: new WatchHub({
@@ -71,6 +91,7 @@ export class MachineBackend implements Backend {
 
   read(query: Query, reply: Reply): Withdraw | undefined {
     this.queries.push(query.query);
+    if (query.holdMs !== undefined) return this.#takes.hold(query, reply);
     const asked = query.query;
     if (asked.type === 'changes' && asked.from !== null && asked.waitMs > 0) {
       return this.#polls.follow({ ...asked, from: asked.from }, reply);

@@ -49,7 +49,10 @@ export class OpenQueues {
   execute({ root, moves }: JobsStep): JobsResult {
     const queue = this.#queue(root);
     const results = moves.map((move) => {
+      const { running } = queue.head.counts;
       const result = executeMove(queue, move);
+      const hasReturnedJobs = move.type === 'tick' && queue.head.counts.running < running;
+      this.#mvcc.tables.noteMoves(queue.rootText, hasReturnedJobs);
       if (move.type === 'add' && move.isStrict && result.outcome === 'otherGroup')
         throw otherGroup(result.id);
       for (const job of result.jobs) this.#mvcc.spendBytes(bytesOfRecord(job));

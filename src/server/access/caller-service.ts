@@ -33,10 +33,11 @@ export function serviceOf(service: KvService, caller: Caller | undefined): KvSer
 /** Copies field by field, because a spread costs more than the rest of the path to the state. */
 function queryOf(asked: Query, caller: Caller): Query {
   const { serializable, answerBytesMax, page, call, query } = asked;
-  if (page === true || asked.withUsages === true) return { ...asked, caller };
+  const isRare = page === true || asked.withUsages === true || asked.holdMs !== undefined;
+  if (isRare) return { ...asked, caller };
   if (answerBytesMax === undefined) return { serializable, caller, call, query };
   // This type makes the compiler report a field that is not copied.
-  const whole: Required<Omit<Query, 'page' | 'withUsages'>> = {
+  const whole: Required<Omit<Query, 'page' | 'withUsages' | 'holdMs'>> = {
     serializable,
     answerBytesMax,
     caller,

@@ -28,14 +28,14 @@ export function limitedService(service: KvService, parts: StreamOfUser): KvServi
     return usage.defer(user, { sender: call, isClerk: true, call, bytes, run, refuse, fail });
   };
   const read = (query: Query, reply: Reply): Withdraw | undefined => {
-    const asked = query.query;
-    // A clerk's watch is a repeated query that waits for changes.
-    if (asked.type !== 'changes' || asked.waitMs === 0) return service.read(query, reply);
+    // A clerk's watch is a repeated query that waits for changes. A held take counts as one.
+    const waitMs = query.query.type === 'changes' ? query.query.waitMs : (query.holdMs ?? 0);
+    if (waitMs === 0) return service.read(query, reply);
     const refusal = usage.openWatch(user);
     if (refusal !== null) {
       // A watch frees its place with each answer, and a quiet one may then keep that place for
       // ever. So the limit forbids only the wait. The refusal makes the clerk pause and ask again.
-      return service.read({ ...query, query: { ...asked, waitMs: 0 } }, (answer) =>
+      return service.read(withoutWait(query), (answer) =>
         reply(hasNoNews(answer) ? errorAnswer(refusal) : answer),
       );
     }
@@ -67,8 +67,14 @@ export function limitedService(service: KvService, parts: StreamOfUser): KvServi
   };
 }
 
-/** True for a page that has reached the end of the history without an event. */
+function withoutWait(query: Query): Query {
+  if (query.query.type !== 'changes') return { ...query, holdMs: 0 };
+  return { ...query, query: { ...query.query, waitMs: 0 } };
+}
+
+/** True for a take that never ran, and a page that has reached the end without an event. */
 function hasNoNews(encoded: Uint8Array): boolean {
   const answer = decodeAnswer(encoded);
+  if (answer.type === 'skip') return true;
   return answer.type === 'changes' && answer.events.length === 0 && answer.next > answer.revision;
 }

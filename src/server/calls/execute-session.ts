@@ -89,7 +89,7 @@ export class ExecuteSession {
   /** Requests that the service has not answered yet. */
   #inFlight = 0;
   #inFlightBytes = 0;
-  /** Those of them that wait for changes. The member's hub limits their number. */
+  /** Those of them that wait for changes or jobs. The member limits their number. */
   #polls = 0;
   /** Cancel functions of waiting and costly queries, by request id. */
   readonly #waiting = new Map<number, Withdraw>();
@@ -178,7 +178,7 @@ export class ExecuteSession {
     const { held } = this.#options;
     const asked = body.type === 'query' ? body.query.query : this.#decode(body.command);
     const isReadable = !('code' in asked);
-    const observed = this.#observed(isReadable ? asked : null);
+    const observed = this.#observed(isReadable ? (heldCommandOf(body) ?? asked) : null);
     const refusal = denial ?? this.#refusal() ?? (isReadable ? null : asked);
     if (refusal !== null) return this.#refuse(id, refusal, observed);
     const bytes = body.type === 'command' ? body.command.length : memoryOf(body.query);
@@ -188,7 +188,8 @@ export class ExecuteSession {
     const reply = this.#expect(id, bytes, observed, body.type === 'query');
     if (body.type === 'command') return service.execute(body.command, reply);
     if (mayRunLong(body.query)) return this.#readLong(id, body.query, service, reply);
-    const withdraw = service.read(body.query, isWaiting(body.query) ? this.#poll(reply) : reply);
+    const waits = body.query.holdMs !== undefined || isWaiting(body.query);
+    const withdraw = service.read(body.query, waits ? this.#poll(reply) : reply);
     if (withdraw !== undefined) this.#waiting.set(id, withdraw);
   }
 
@@ -450,7 +451,15 @@ export function helloOf(status: MemberStatus, limits: RequestLimits): Hello {
   };
 }
 
-function mayRunLong({ query }: Query): boolean {
+/** A held take is a query that writes. */
+function heldCommandOf(body: ExecuteRequest['body']): Command | null {
+  if (body.type !== 'query' || body.query.holdMs === undefined) return null;
+  const operation = body.query.query;
+  return operation.type === 'txn' ? { type: 'operation', session: null, operation } : null;
+}
+
+function mayRunLong({ query, holdMs }: Query): boolean {
+  if (holdMs !== undefined) return false;
   return query.type === 'txn' || (query.type === 'range' && !isSingleKey(query.range));
 }
 
@@ -460,8 +469,8 @@ function unreadable(error: unknown): Refusal {
 }
 
 /** A decoded transaction takes far more memory than its bytes. Other queries are small. */
-function memoryOf({ query }: Query): number {
-  return query.type === 'txn' ? stepsOf(query) * CALL_LIMITS.stepBytes : 0;
+function memoryOf({ query, holdMs }: Query): number {
+  return query.type === 'txn' && holdMs === undefined ? stepsOf(query) * CALL_LIMITS.stepBytes : 0;
 }
 
 function stepsOf({ compares, success, failure }: Txn): number {

@@ -2,6 +2,7 @@ import {
   type Caller,
   decodeAnswer,
   ERRORS,
+  encodeAnswer,
   isErrorAnswer,
   type KvService,
 } from '../../api/index.ts';
@@ -14,6 +15,7 @@ import {
 } from '../../etcd/index.ts';
 import type { GrpcCall } from '../../grpc/index.ts';
 import type { Io } from '../../io/index.ts';
+import { equalBytes } from '../../lib/index.ts';
 import { type Audit, noAudit, outcomeName } from '../access/audit.ts';
 import { askBarrier } from '../access/barrier.ts';
 import { serviceOf } from '../access/caller-service.ts';
@@ -164,12 +166,15 @@ function withChanges<T extends object>(object: T, changes: Partial<T>): T {
   return Object.create(object, Object.getOwnPropertyDescriptors(changes)) as T;
 }
 
+const SKIPPED = encodeAnswer({ type: 'skip' });
+
 /** Records each request of a clerk's stream when it is answered. */
 function observerOf(audit: Audit, user: string | null, { path, remote }: GrpcCall): Observer {
   return (asked) => {
     const deed = deedOf(asked);
     return (answer) => {
-      if (deed === null) return;
+      // A held take that never ran is answered with a skip.
+      if (deed === null || equalBytes(answer, SKIPPED)) return;
       audit.record({ user, remote, method: path, outcome: outcomeName(statusOf(answer)), ...deed });
     };
   };

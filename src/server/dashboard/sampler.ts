@@ -46,8 +46,11 @@ export class Sampler {
     return {
       execute: (command, reply) =>
         service.execute(command, --this.#countdown > 0 ? reply : this.#timed(command, reply)),
-      read: (query, reply) =>
-        service.read(query, --this.#countdown > 0 ? reply : this.#timed(query.query, reply)),
+      read: (query, reply) => {
+        // A held take waits on purpose.
+        const isSkipped = query.holdMs !== undefined || --this.#countdown > 0;
+        return service.read(query, isSkipped ? reply : this.#timed(query.query, reply));
+      },
       status: () => service.status(),
     };
   }

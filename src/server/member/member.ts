@@ -14,7 +14,7 @@ import type { ReadIndexes, Replica, ReplicaStatus } from '../../replica/index.ts
 import type { StoreError } from '../../store/index.ts';
 import type { Lineage, MemberInfo, Transport, TransportHandlers } from '../../transport/index.ts';
 import type { Wal } from '../../wal/index.ts';
-import type { WatchHub } from '../../watch/index.ts';
+import { HeldTakes, type WatchHub } from '../../watch/index.ts';
 import { refuseHeldFounding } from '../membership/founding.ts';
 import { Bystanders } from '../state/bystanders.ts';
 import { MemberState } from '../state/state.ts';
@@ -82,6 +82,7 @@ export class Member {
   readonly #tasks: BackgroundTasks;
   readonly bystanders: Bystanders;
   readonly #beats: Beats;
+  readonly #takes: HeldTakes;
   readonly #snapshots: MemberSnapshots;
   readonly #service: MemberService;
   readonly #forwarder: Forwarder;
@@ -114,6 +115,12 @@ export class Member {
     this.bystanders = new Bystanders(this.#replica, state);
     this.#beats = new Beats(this.#replica, io.clock);
     this.held = new HeldCommands(this.#replica, io.clock);
+    this.#takes = new HeldTakes({
+      clock: io.clock,
+      machine: () => state.machine,
+      logTimeMs: () => this.#replica.logTimeMs(),
+      execute: (command, reply) => this.#forwarder.execute(command, reply, false),
+    });
     this.#tasks = this.#openTasks();
     const parts = this.#serviceParts();
     const feed = new MemberFeed(parts);
@@ -202,6 +209,7 @@ export class Member {
       this.core.roster.afterApply();
       feed.applied();
       this.#forwarder.applied(index);
+      this.#takes.applied();
     };
   }
 
@@ -250,6 +258,7 @@ export class Member {
     return {
       replica: this.#replica,
       held: this.held,
+      takes: this.#takes,
       bystanders: this.bystanders,
       founding: () => this.#tasks.founding,
       delayed: () => this.#tasks.housekeeping.delayed,
@@ -460,7 +469,7 @@ export class Member {
     return this.core.handOver();
   }
 
-  /** Refuses only the queries that wait for changes, so that their clients go elsewhere. */
+  /** Refuses only the queries that wait for changes or jobs, so that their clients go elsewhere. */
   dismissFollowers(): void {
     this.#service.close();
   }
@@ -500,6 +509,7 @@ export class Member {
     this.#tasks.leadershipChanged();
     if (status.leader === this.#leader) return;
     this.#leader = status.leader;
+    this.#takes.leaderChanged();
     if (status.leader !== null) this.#leaderChanges++;
     const fields = { term: status.term, role: status.role };
     const { clock, log } = this.#options.io;

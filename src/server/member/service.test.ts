@@ -47,6 +47,7 @@ function doors({ leads = true } = {}) {
   const parts: ServiceParts = {
     replica: replica as Replica,
     held: replica,
+    takes: { isEmpty: true, hold: () => undefined, proposed() {}, close() {} },
     bystanders: { watch: (_command, _inner, reply) => reply },
     handOver() {},
     founding: () => ({ mustWait: false, wait: (resume) => resume(null) }),

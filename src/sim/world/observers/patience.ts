@@ -44,7 +44,8 @@ export function watched(
   const expected = (reply: Reply, query?: Query): Reply => {
     // A query that waits for changes gets extra time.
     const waitMs = query === undefined ? 0 : waitOf(query);
-    const request = { looks: -Math.ceil(waitMs / timeoutMs), isCommand: query === undefined };
+    const isCommand = query === undefined || query.holdMs !== undefined;
+    const request = { looks: -Math.ceil(waitMs / timeoutMs), isCommand };
     waiting.add(request);
     return (answer) => {
       waiting.delete(request);
@@ -66,6 +67,6 @@ export function watched(
 }
 
 /** How long the answer may be kept back, milliseconds. */
-function waitOf({ query }: Query): number {
-  return query.type === 'changes' ? query.waitMs : 0;
+function waitOf({ query, holdMs = 0 }: Query): number {
+  return query.type === 'changes' ? query.waitMs : holdMs;
 }

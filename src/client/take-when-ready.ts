@@ -1,0 +1,25 @@
+import type { Clerk } from './clerk.ts';
+import { coreOf } from './clerk.ts';
+import { type TxnRequest, txnOf } from './request.ts';
+import { expectType, stepOutcomeOf, type TxnOutcome } from './result.ts';
+
+/**
+ * Runs a transaction with conditions and one take with `offerMs`, as soon as the take can get a job
+ * or a condition fails. It needs no session, so its `seq` is 0.
+ *
+ * Null means that nothing was taken, as far as the caller can know. Call it again then. An abort
+ * withdraws the take, and the result still has the jobs of one that was already proposed.
+ */
+export async function takeWhenReady(
+  clerk: Clerk,
+  request: TxnRequest,
+  options: { readonly signal?: AbortSignal | undefined } = {},
+): Promise<TxnOutcome | null> {
+  const answer = await coreOf(clerk).take(txnOf(request, 'text'), options.signal);
+  if (answer.type === 'skip') return null;
+  const { revision, succeeded, results } = expectType(answer, 'txn', {
+    what: 'take',
+    repeatedSeq: null,
+  });
+  return { seq: 0, revision, succeeded, results: results.map((one) => stepOutcomeOf(one, 'text')) };
+}

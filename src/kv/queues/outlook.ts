@@ -1,0 +1,20 @@
+import { headRowOf } from './directory.ts';
+import { Head } from './head.ts';
+import { rateWaitMs } from './rate.ts';
+import type { QueueTables } from './rows.ts';
+import { roomIn } from './take.ts';
+
+/** What a take would find in a queue now. */
+export interface QueueOutlook {
+  readonly ready: number;
+  /** The starts that its pause and its limits allow. */
+  readonly room: number;
+  /** The log time until its rate allows a start; 0 if it does now. */
+  readonly rateWaitMs: number;
+}
+
+export function outlookOf(tables: QueueTables, root: string, nowMs: number): QueueOutlook {
+  const head = new Head(headRowOf(tables, root).value);
+  const ready = head.counts.ahead + head.counts.ready;
+  return { ready, room: roomIn(head, nowMs), rateWaitMs: rateWaitMs(head, nowMs) };
+}
