@@ -139,6 +139,7 @@ export {
   journalKeyOf,
   ownerKeyOf,
   rangeOfReadJobs,
+  rootOfOwnerKey,
 } from './queues/journal.ts';
 export { JOB_LIMITS } from './queues/limits.ts';
 export * from './queues/moves.ts';

@@ -89,10 +89,8 @@ export class CompactionHolds {
   }
 
   /** Call after each operation. `revision` is the newest one. */
-  note(result: Answer, revision: number): void {
-    if (deletesRange(result)) {
-      this.#holdDeletion(revision - 1);
-    }
+  note(result: Answer, revision: number, hasDeletedJobs = false): void {
+    if (hasDeletedJobs || deletesRange(result)) this.#holdDeletion(revision - 1);
   }
 
   #holdDeletion(revision: number): void {

@@ -39,6 +39,7 @@ import { COUNT_LIMITS, type KvLimits } from './limits.ts';
 import { keysAt, valueAt } from './mvcc-past.ts';
 import { PastCountCache } from './past-counts.ts';
 import { portionsOf } from './portions.ts';
+import { QueueOwners } from './queues/owners.ts';
 import { markIfUnconverted } from './queues/seal.ts';
 import {
   type FoundKey,
@@ -67,6 +68,7 @@ const LOOK_BYTES = 64;
  */
 export class Mvcc {
   readonly quotas: Quotas;
+  readonly owners: QueueOwners;
   readonly pastCounts: PastCountCache;
   readonly #tables: Tables;
   readonly #limits: KvLimits;
@@ -95,7 +97,8 @@ export class Mvcc {
     this.#tables = options.tables;
     this.#limits = options.limits;
     this.quotas = options.quotas ?? new Quotas(options);
-    this.#versions = new VersionWriter(options.tables, this.quotas, options.leases);
+    this.owners = new QueueOwners(this);
+    this.#versions = new VersionWriter(options.tables, this.quotas, options.leases, this.owners);
     this.pastCounts = new PastCountCache(options.tables, () => this.#revision);
     this.#leases = options.leases;
     this.#revision = options.revision;
@@ -154,6 +157,7 @@ export class Mvcc {
   /** Call before another attempt at the same command. */
   beginAgain(): void {
     this.quotas.begin();
+    this.owners.begin();
     this.#changes = 0;
     const extraBytes = this.#raised === null ? 0 : extraBytesOf(this.#raised);
     this.#room.reset(this.#limits.answerBytesMax + extraBytes, false);
@@ -197,6 +201,7 @@ export class Mvcc {
   adopt(draft: Mvcc): void {
     this.#tables.adopt(draft.#tables);
     this.#changes = draft.#changes;
+    this.owners.hasDeletedJobs = draft.owners.hasDeletedJobs;
     // A query may have cached a verdict that misses the draft's keys.
     this.#leases.checks.clear();
   }

@@ -210,7 +210,7 @@ export class KvStateMachine {
 
   /** True while compacted rows await removal. Every batch removes some, even an empty one. */
   get compacting(): boolean {
-    return this.#compaction.next !== null;
+    return this.#compaction.next !== null || this.#operations.queueSweep.isBusy;
   }
 
   /** True while compacting, or while a new quota counts the existing keys. */
@@ -270,6 +270,11 @@ export class KvStateMachine {
   /** The times at which the first queue needs a tick; null if none will. */
   get queueTimes(): QueueTimes | null {
     return firstQueueTimes(this.#tables);
+  }
+
+  /** The size of the jobs of all queues. */
+  get queueBytes(): number {
+    return this.#mvcc.quotas.queueBytes;
   }
 
   /** The roots of the first queues that need a tick at these times. */

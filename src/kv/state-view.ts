@@ -5,6 +5,7 @@ import {
   decodeReceipt,
   type KeyRange,
   type Role,
+  rootOfOwnerKey,
   type User,
 } from '../api/index.ts';
 import { EMPTY_BYTES, type OrderedStore, type ValueRest } from '../lib/index.ts';
@@ -22,6 +23,7 @@ import { deletionsSince } from './deletions.ts';
 import { readLease } from './leases.ts';
 import { changeAt, keysPassedAt, type PassedKey, valueAt } from './mvcc-past.ts';
 import { readCounters } from './position.ts';
+import { bytesOfDeleted } from './queues/deleted.ts';
 import type { FoundKey } from './range.ts';
 import {
   attachedKeyOf,
@@ -61,6 +63,8 @@ export interface ChangeStart extends Change {
   readonly rest: ValueRest | undefined;
 }
 
+type LiveState = StateView['span'] & { readonly queueBytes?: number };
+
 /** A key and its lease. */
 interface Attachment {
   readonly lease: bigint;
@@ -74,10 +78,10 @@ interface Attachment {
  */
 export class StateView {
   readonly #rows: Pick<OrderedStore, 'get' | 'range'>;
-  readonly #live: StateView['span'] | null;
+  readonly #live: LiveState | null;
 
   /** `live`: the machine on these rows. Inside a batch, it is ahead of the stored counters. */
-  constructor(rows: Pick<OrderedStore, 'get' | 'range'>, live: StateView['span'] | null = null) {
+  constructor(rows: Pick<OrderedStore, 'get' | 'range'>, live: LiveState | null = null) {
     this.#live = live;
     this.#rows = rows;
   }
@@ -94,6 +98,17 @@ export class StateView {
     const counters = readCounters(this.#rows.get('counters', COUNTERS_KEY));
     const { revision, compactRevision, compactionNext } = counters;
     return { revision, compactRevision, compacting: compactionNext !== null };
+  }
+
+  /** The size of the jobs of all queues. It is 0 without a machine. */
+  get queueBytes(): number {
+    return this.#live?.queueBytes ?? 0;
+  }
+
+  /** The size of the jobs that have gone with this deletion of a key, until its compaction. */
+  deletedQueueBytes(key: Uint8Array, revision: number): number {
+    const root = rootOfOwnerKey(key);
+    return root === null ? 0 : bytesOfDeleted(this.#rows, root, revision);
   }
 
   /** The changes starting at `from`, ascending. For the options and `rest`, see `RangeSpan`. */

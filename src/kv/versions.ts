@@ -2,6 +2,7 @@ import { ByteWriter, type Work } from '../lib/index.ts';
 import type { Quotas } from './access/quotas.ts';
 import type { Leases } from './leases.ts';
 import { valueAt } from './mvcc-past.ts';
+import type { QueueOwners } from './queues/owners.ts';
 import {
   ABSENT,
   CHANGE_KEY_BYTES,
@@ -34,12 +35,14 @@ export class VersionWriter {
   readonly #tables: Tables;
   readonly #quotas: Quotas;
   readonly #leases: Leases;
+  readonly #owners: QueueOwners;
   /** Empty between two changes. */
   #row = new ByteWriter();
   readonly #keyRow = new ByteWriter();
   readonly #changeKey = new Uint8Array(CHANGE_KEY_BYTES);
 
-  constructor(tables: Tables, quotas: Quotas, leases: Leases) {
+  constructor(tables: Tables, quotas: Quotas, leases: Leases, owners: QueueOwners) {
+    this.#owners = owners;
     this.#tables = tables;
     this.#quotas = quotas;
     this.#leases = leases;
@@ -54,6 +57,7 @@ export class VersionWriter {
   delete(change: ChangeId, key: Uint8Array, old: Uint8Array): void {
     const before = readKeyRow(old);
     const { modRevision, modSub, lease } = before;
+    this.#owners.beforeDelete(key, before, change.revision);
     if (this.#quotas.covers(key)) this.#quotas.add(key, -key.length - this.#valueBytes(before));
     this.#leases.move(key, lease, null, this.#tables);
     const row = this.#row;
@@ -68,7 +72,9 @@ export class VersionWriter {
   /** Writes a new version of a key. `old` is its previous row. */
   write(change: ChangeId, key: Uint8Array, old: Uint8Array | null, version: NewVersion): void {
     const { before, lease, head, tail } = version;
+    const reviveQueue = this.#owners.beforePut(key, version, change.revision);
     if (this.#quotas.covers(key)) this.#countBytes(key, version);
+    reviveQueue?.();
     this.#leases.move(key, before?.lease ?? null, lease, this.#tables);
     const after: KeyRow = {
       createRevision: before?.createRevision ?? change.revision,

@@ -46,6 +46,14 @@ export function ownerKeyOf(root: Uint8Array): Uint8Array {
   return briefConcat(root, OWNER);
 }
 
+/** Null for any other key. Each put and each deletion asks, so most keys leave at their last byte. */
+export function rootOfOwnerKey(key: Uint8Array): Uint8Array | null {
+  const length = key.length - OWNER.length;
+  if (length <= 0) return null;
+  for (let at = OWNER.length - 1; at >= 0; at--) if (key[length + at] !== OWNER[at]) return null;
+  return key.slice(0, length);
+}
+
 /** The keys that a reader must be allowed to read. The journal shows all statuses anyway. */
 export function rangeOfReadJobs({ root, statusOnly }: ReadJobs): KeyRange {
   return statusOnly ? singleKey(journalKeyOf(root)) : prefixRange(root);

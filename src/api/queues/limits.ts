@@ -27,4 +27,6 @@ export const JOB_LIMITS = {
   rowBytesMax: 64 * 1024 * 1024,
   /** The changes of one transaction in one queue. */
   journalBytesMax: 4 * 1024 * 1024,
+  /** A queue removes itself when it has been empty for so much log time. */
+  idleMs: 5_000,
 } as const;

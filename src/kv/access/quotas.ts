@@ -8,7 +8,7 @@ import {
   type Usage,
   workerCommandOf,
 } from '../../api/index.ts';
-import { assert, ByteReader, ByteWriter, compareBytes } from '../../lib/index.ts';
+import { assert, ByteReader, ByteWriter, compareBytes, EMPTY_BYTES } from '../../lib/index.ts';
 import { levelIn } from '../cluster.ts';
 import { keyLimitAt } from '../levels.ts';
 import type { KvLimits } from '../limits.ts';
@@ -53,6 +53,9 @@ export class Quotas {
   /** Quotas that the current command changes. */
   #touched: Kept[] = [];
   readonly #unsaved = new Set<Kept>();
+  /** The size of all queues, or null until somebody asks; and the current command's change. */
+  #queueBytes: number | null = null;
+  #addedQueueBytes = 0;
 
   /** @throws DecodeError */
   constructor({ tables, limits }: QuotasParts) {
@@ -72,6 +75,11 @@ export class Quotas {
     });
   }
 
+  get queueBytes(): number {
+    this.#queueBytes ??= bytesOfQueues(this.#tables, EMPTY_BYTES);
+    return this.#queueBytes;
+  }
+
   get isCounting(): boolean {
     return this.#all.some(({ next }) => next !== null);
   }
@@ -88,6 +96,7 @@ export class Quotas {
 
   /** Discards the leftovers of a refused command. */
   begin(): void {
+    this.#addedQueueBytes = 0;
     for (const quota of this.#touched) quota.addedBytes = 0;
     if (this.#touched.length > 0) this.#touched = [];
   }
@@ -109,6 +118,7 @@ export class Quotas {
   /** The same for the rows of a queue. A new quota has counted those at once. */
   addToQueue(root: Uint8Array, bytes: number): void {
     if (bytes === 0) return;
+    this.#addedQueueBytes += bytes;
     for (let quota = this.#innermost(root); quota !== null; quota = quota.parent) {
       if (quota.addedBytes === 0) this.#touched.push(quota);
       quota.addedBytes += bytes;
@@ -131,6 +141,8 @@ export class Quotas {
 
   /** Call after a successful command. */
   commit(): void {
+    if (this.#queueBytes !== null) this.#queueBytes += this.#addedQueueBytes;
+    this.#addedQueueBytes = 0;
     for (const quota of this.#touched) {
       quota.usedBytes += quota.addedBytes;
       quota.addedBytes = 0;

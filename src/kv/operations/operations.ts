@@ -15,6 +15,7 @@ import type { Compaction } from '../compaction/compaction.ts';
 import { keyLimitAt, rulesAt } from '../levels.ts';
 import type { KvLimits } from '../limits.ts';
 import type { Mvcc } from '../mvcc.ts';
+import { QueueSweep } from '../queues/deleted.ts';
 import { deleteWithSeals, refuseOldKeys } from '../queues/seal.ts';
 import { errorOf, refuse } from '../refusals.ts';
 import { allOrNothing } from './all-or-nothing.ts';
@@ -30,6 +31,7 @@ export interface OperationParts extends LeaseParts {
 
 /** Executes the operations of a batch on keys and leases. */
 export class Operations {
+  readonly queueSweep: QueueSweep;
   readonly #parts: OperationParts;
   readonly #mvcc: Mvcc;
   readonly #guard: AccessGuard;
@@ -40,6 +42,7 @@ export class Operations {
     this.#parts = parts;
     this.#mvcc = parts.mvcc;
     this.#guard = parts.guard;
+    this.queueSweep = new QueueSweep(parts.mvcc.tables, parts.mvcc.compactRevision);
   }
 
   /** Deletes each expired lease with its keys in one revision, up to the batch's row limit. */
@@ -59,6 +62,7 @@ export class Operations {
 
   endBatch(level: number): void {
     this.#mvcc.endBatch();
+    this.queueSweep.advance(this.#mvcc.compactRevision);
     this.#parts.compaction.advance(this.#mvcc.compactRevision, { changes: this.#changes, level });
   }
 
@@ -84,7 +88,8 @@ export class Operations {
       const change = this.#change(operation, rights, rowsMax, level);
       const result = 'type' in change ? change : yield* change;
       this.#changes += this.#mvcc.commit();
-      if (rulesAt(level).holds) this.#parts.holds.note(result, this.#mvcc.revision);
+      if (rulesAt(level).holds)
+        this.#parts.holds.note(result, this.#mvcc.revision, this.#mvcc.owners.hasDeletedJobs);
       return result;
     } catch (cause) {
       return errorOf(cause);

@@ -64,11 +64,13 @@ function* executeMove(mvcc: Mvcc, move: Move, meter: RowMeter | null): Work<Move
   const chosen: { readonly from: Uint8Array; readonly old: Uint8Array; readonly put: Put }[] = [];
   const limits = keyLimitAt(mvcc.level);
   let bytes = 0;
+  mvcc.owners.refuseRename(move.range);
   for (const { key, value: stored } of mvcc.tables.range('keys', move.range)) {
     const [row, old] = [readKeyRow(stored), briefKey(stored)];
     if (mvcc.shouldPause()) yield;
     // The key and its target.
     meter?.add(2);
+    mvcc.owners.refuseRenameOf(key);
     const target = movedKey(move, key, limits);
     if (mvcc.find(target) !== null) continue;
     const value = briefCopy(mvcc.valueOf(row));

@@ -12,8 +12,18 @@ const TIMERS = { dueMs: 'd', endMs: 'e' } as const;
 /** A wall time, and a log time. See `Head`. */
 export type QueueTimes = Readonly<Pick<Head, 'dueMs' | 'endMs'>>;
 
+export const NO_TIMES: QueueTimes = { dueMs: NEVER, endMs: NEVER };
+
 export function headRowOf(tables: QueueTables, root: string): Row {
   return new Row(tables, 'queues', HEADS + root);
+}
+
+/** The first root of a queue from this key on; null if there is none. */
+export function firstRootFrom(tables: QueueTables, key: Uint8Array): Uint8Array | null {
+  if (tables.get('counters', QUEUES_KEY) === null) return null;
+  const span = { ...spanOf(HEADS), from: bytesOfText(HEADS + bytesKey(key)) };
+  const [first] = tables.range('queues', span);
+  return first?.key.slice(HEADS.length) ?? null;
 }
 
 /** The size of all queues whose root begins with this prefix. */

@@ -3,7 +3,7 @@ import { JOB_LIMITS, JOB_LISTS, type JobRecord, prefixRange } from '../../api/in
 import { sampled } from '../../io/testing/tiers.ts';
 import { seedsOr, sized } from '../../io/testing/variables.ts';
 import { Prng } from '../../lib/index.ts';
-import { string, text, txn } from '../testing/harness.ts';
+import { del, put, string, text, txn } from '../testing/harness.ts';
 import { HostileMoves } from '../testing/hostile-moves.ts';
 import { jobs, QueueScene, RIVAL, ROOT, WORKER } from '../testing/queue-scene.ts';
 
@@ -34,6 +34,22 @@ function checkLists(q: QueueScene): void {
   }
 }
 
+/** The value may be that of a queue that cannot return. */
+function deleteAndUndo(q: QueueScene, prng: Prng, owners: string[]): void {
+  const [key, before] = [`${ROOT}control/queue`, q.readJobs({ limit: 1_000 }).jobs];
+  const owner = q.get(key);
+  if (owner) owners.push(string(owner.value));
+  q.run(del(key));
+  expect(q.counts()).toEqual({});
+  if (prng.chance(0.2)) return;
+  const isLast = prng.chance(0.7);
+  if (prng.chance(0.3)) q.do('pause', { isPaused: true });
+  const value = owners.at(isLast ? -1 : prng.below(owners.length));
+  if (!value) return;
+  q.run(put(key, value));
+  if (owner && isLast) expect(q.readJobs({ limit: 1_000 }).jobs).toEqual(before);
+}
+
 function drain(q: QueueScene): void {
   q.do('limit');
   q.do('pause');
@@ -47,8 +63,9 @@ function drain(q: QueueScene): void {
   for (const { id } of q.readJobs({ limit: 1_000 }).jobs)
     q.on(string(id), 'end', { state: 'removed' });
   q.run({ type: 'leaseRevoke', lease: 9n });
+  q.run({ type: 'delete', range: prefixRange(text(`${ROOT}checkpoint/`)), prevKv: false });
   q.pass(1, JOB_LIMITS.timeMsMax);
-  q.do('tick');
+  q.pass(JOB_LIMITS.idleMs);
 }
 
 test.each(SEEDS)('random moves keep a queue consistent, and leave nothing (seed %i)', (seed) => {
@@ -57,6 +74,8 @@ test.each(SEEDS)('random moves keep a queue consistent, and leave nothing (seed 
     prng.chance(0.9) ? (q.job(id)?.revision ?? 0) : q.machine.revision + 1,
   );
   q.change({ type: 'quota', name: '', prefix: text(ROOT), limitBytes: 2 ** 30 });
+  const owners = [''];
+  expect(q.machine.queueBytes).toBe(0);
   for (let count = 0; count < COMMANDS; count++) {
     const moves = Array.from({ length: 1 + prng.below(4) }, () => inputs.move());
     const steps = [jobs(...moves), inputs.read(text(ROOT)), jobs(inputs.move())];
@@ -67,13 +86,15 @@ test.each(SEEDS)('random moves keep a queue consistent, and leave nothing (seed 
       q.run({ type: 'leaseRevoke', lease: WORKER });
       q.run({ type: 'leaseGrant', lease: WORKER, ttlMs: 2 ** 40 });
     }
+    if (prng.chance(0.02)) deleteAndUndo(q, prng, owners);
     checkLists(q);
   }
   drain(q);
+  q.run({ type: 'compact', revision: q.machine.revision });
+  while (q.machine.compacting) q.apply();
   const rows = ['jobs', 'queues', 'keys'].map((table) => q.store.count(table, EVERYTHING));
-  expect([rows, q.machine.queueTimes], 'only the head and the journal').toEqual([[0, 1, 1], null]);
-  const journal = q.get(`${ROOT}id/%journal`);
-  const usedBytes = ROOT.length + Number(journal?.key.length) + Number(journal?.value.length);
-  expect(q.machine.auth.quotas).toMatchObject([{ usedBytes }]);
+  expect([rows, q.machine.queueTimes], 'only the seal').toEqual([[0, 1, 0], null]);
+  expect(q.machine.auth.quotas).toMatchObject([{ usedBytes: 0 }]);
+  expect(q.machine.queueBytes).toBe(0);
   expect(q.machine.recomputeStateHash()).toBe(q.machine.stateHash());
 });

@@ -25,6 +25,12 @@ export class Head {
   dueMs = NEVER;
   /** No other upkeep is due before this log time. */
   endMs = NEVER;
+  /** The log time at which an empty queue begins to remove itself; 0 for any other queue. */
+  idleMs = 0;
+  /** Its journal says so. */
+  isClosed = false;
+  /** It is back from a deletion, and gives no job until all its running ones have returned. */
+  isRevived = false;
   isPaused = false;
   /** The last job came from the lane of begun work, so the other lane has the next turn. */
   tookAhead = false;
@@ -53,6 +59,9 @@ export class Head {
     this.bytes = reader.varint();
     this.dueMs = reader.varint();
     this.endMs = reader.varint();
+    this.idleMs = reader.varint();
+    this.isClosed = reader.bool();
+    this.isRevived = reader.bool();
     this.isPaused = reader.bool();
     this.tookAhead = reader.bool();
     this.concurrency = reader.varint();
@@ -65,11 +74,20 @@ export class Head {
     }
   }
 
+  /** In all states, with the lingering handlers. */
+  get jobs(): number {
+    const { ahead, ready, waiting, delayed, running, stopping, done, failed } = this.counts;
+    return ahead + ready + waiting + delayed + running + stopping + done + failed;
+  }
+
   encode(): Uint8Array {
     const writer = WRITER;
     writer.clear();
     const { number, nextSeq, nextTurn, bytes, dueMs, endMs } = this;
     for (const each of [number, nextSeq, nextTurn, bytes, dueMs, endMs]) writer.varint(each);
+    writer.varint(this.idleMs);
+    writer.bool(this.isClosed);
+    writer.bool(this.isRevived);
     writer.bool(this.isPaused);
     writer.bool(this.tookAhead);
     for (const each of [this.concurrency, this.rateJobs, this.ratePerMs]) writer.varint(each);

@@ -42,6 +42,7 @@ export function executeMove(queue: Queue, move: JobMove): JobMoveResult {
 
 function limit(queue: Queue, { concurrency, rateJobs, ratePerMs }: LimitQueue): JobMoveResult {
   const { head } = queue;
+  if (!queue.exists && concurrency + rateJobs === 0) return only('ok');
   queue.create();
   // The starts of a long period would block a short one.
   if (ratePerMs !== head.ratePerMs) head.starts = [];

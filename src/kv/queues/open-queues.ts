@@ -6,6 +6,7 @@ import {
   type JobsStep,
   journalKeyOf,
   KvError,
+  ownerKeyOf,
   prefixRange,
   type ReadJobs,
   type ReadJobsResult,
@@ -13,9 +14,11 @@ import {
 import { briefConcat, briefCopy, bytesKey, utf8String, type Work } from '../../lib/index.ts';
 import type { Mvcc } from '../mvcc.ts';
 import { readChangeId } from '../rows.ts';
+import { closeIfIdle } from './closing.ts';
 import { queueOfWorker } from './directory.ts';
 import { bytesOfRecord } from './job.ts';
 import { executeMove } from './moves.ts';
+import { lacksRows, newOwnerValue } from './owners.ts';
 import { Queue, type QueueContext } from './queue.ts';
 import { jobNamed, readJobs } from './read.ts';
 import { bytesOfText, MeteredTables, textOfLease } from './rows.ts';
@@ -30,6 +33,8 @@ export class OpenQueues {
   readonly #mvcc: Mvcc;
   readonly #context: QueueContext;
   readonly #queues = new Map<string, Queue>();
+  /** Those that have got moves. */
+  readonly #moved = new Set<Queue>();
   /** The jobs that takes, ticks and pages have asked for. */
   #jobs = 0;
 
@@ -48,6 +53,8 @@ export class OpenQueues {
   /** @throws KvError TOO_LARGE, like all other methods. The caller must then roll back. */
   execute({ root, moves }: JobsStep): JobsResult {
     const queue = this.#queue(root);
+    this.#moved.add(queue);
+    this.#refuseChangedOwners();
     const results = moves.map((move) => {
       const { running } = queue.head.counts;
       const result = executeMove(queue, move);
@@ -77,22 +84,51 @@ export class OpenQueues {
   *close(): Work<void> {
     const mvcc = this.#mvcc;
     const hasOtherChanges = mvcc.visibleRevision > mvcc.revision;
-    for (const queue of this.#queues.values()) {
-      mvcc.quotas.addToQueue(queue.root, queue.save());
-      for (const prefix of queue.endedSteps) yield* this.#clear(queue, prefix, hasOtherChanges);
+    this.#refuseChangedOwners();
+    const gone: Queue[] = [];
+    for (const queue of this.#moved) {
+      const isGone = queue.isChanged && closeIfIdle(queue, () => this.#hasSteps(queue));
+      mvcc.quotas.addToQueue(queue.root, queue.save() + (isGone ? queue.remove() : 0));
+      if (isGone) gone.push(queue);
     }
-    for (const queue of this.#queues.values()) {
+    for (const { root, isNew } of this.#moved)
+      if (isNew) this.#put(ownerKeyOf(root), newOwnerValue(mvcc.tables, this.#context.revision));
+    for (const queue of this.#moved)
+      for (const prefix of queue.endedSteps) yield* this.#clear(queue, prefix, hasOtherChanges);
+    for (const { root } of gone)
+      for (const key of [ownerKeyOf(root), journalKeyOf(root)]) {
+        this.#refuseChanged(key);
+        mvcc.deleteKey(key);
+      }
+    for (const queue of this.#moved) {
       for (const [name, value] of queue.newEvents) this.#put(stepKeyOf(queue.root, name), value);
       if (queue.hasMoved) this.#put(journalKeyOf(queue.root), queue.journal);
     }
     this.#attachSteps();
   }
 
+  /** @throws KvError INVALID_ARGUMENT for an owner key without rows. */
   #queue(root: Uint8Array): Queue {
     const name = bytesKey(root);
-    const queue = this.#queues.get(name) ?? new Queue(this.#context, root);
+    this.#refuseChangedOwners();
+    const known = this.#mvcc.owners.changed.has(name) ? undefined : this.#queues.get(name);
+    if (known !== undefined) return known;
+    const queue = new Queue(this.#context, root);
+    if (!queue.exists && this.#mvcc.find(ownerKeyOf(root)) !== null) throw lacksRows(root);
     this.#queues.set(name, queue);
     return queue;
+  }
+
+  /** A queue's rows in memory would not follow its deletion or its return. */
+  #refuseChangedOwners(): void {
+    const { changed } = this.#mvcc.owners;
+    if (changed.size === 0) return;
+    for (const { rootText } of this.#moved) if (changed.has(rootText)) throw changedTwice();
+  }
+
+  #hasSteps({ root }: Queue): boolean {
+    const [first] = this.#mvcc.keys(prefixRange(checkpointsOf(root)));
+    return first !== undefined;
   }
 
   /** Call it after each job that may have been read. */
@@ -113,12 +149,16 @@ export class OpenQueues {
   }
 
   #put(key: Uint8Array, value: Uint8Array): void {
+    this.#refuseChanged(key);
+    this.#mvcc.put({ type: 'put', key, value, prevKv: false });
+  }
+
+  #refuseChanged(key: Uint8Array): void {
     const mvcc = this.#mvcc;
     const row = mvcc.find(key);
     const deletion = row === null ? mvcc.tables.get('deleted', key) : null;
     const changedAt = row?.modRevision ?? (deletion === null ? 0 : readChangeId(deletion).revision);
     if (changedAt > mvcc.revision) throw changedTwice();
-    mvcc.put({ type: 'put', key, value, prevKv: false });
   }
 
   /** A replay then needs no read. Once the budget is used up, workers read the steps themselves. */
@@ -126,7 +166,7 @@ export class OpenQueues {
     const mvcc = this.#mvcc;
     let [rows, bytes] = [0, 0];
     const isFull = (): boolean => rows > JOB_LIMITS.stepRowsMax || bytes > JOB_LIMITS.pageBytes;
-    for (const { root, awaitingSteps } of this.#queues.values()) {
+    for (const { root, awaitingSteps } of this.#moved) {
       for (const job of awaitingSteps) {
         const prefix = stepKeyOf(root, `${bytesKey(job.id)}/`);
         const steps: JobStepRow[] = [];

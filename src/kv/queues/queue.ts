@@ -6,7 +6,7 @@ import {
   type JournalLine,
 } from '../../api/index.ts';
 import { assert, ByteWriter, bytesKey, EMPTY_BYTES } from '../../lib/index.ts';
-import { headRowOf, moveTimers, newQueueNumber, type QueueTimes } from './directory.ts';
+import { headRowOf, moveTimers, NO_TIMES, newQueueNumber, type QueueTimes } from './directory.ts';
 import { Head } from './head.ts';
 import { Job, type OpenRecord, writeText } from './job.ts';
 import { List } from './lists.ts';
@@ -66,6 +66,9 @@ export class Queue {
   readonly head: Head;
   /** True once a job has got the command's revision. Only the journal makes that revision. */
   hasMoved = false;
+  hasTicked = false;
+  /** True if this command has given the queue its first rows. */
+  isNew = false;
   /** The ordinary keys that the command must write or delete, after the prefix of all steps. */
   readonly newEvents = new Map<string, Uint8Array>();
   readonly endedSteps = new Set<string>();
@@ -94,13 +97,14 @@ export class Queue {
     this.#prefix = be48(this.head.number);
   }
 
-  /** False for a queue that has no rows. Any move but `add`, `limit` and `pause` leaves it so. */
+  /** False for a queue that has no rows. Only `add`, `restore`, `limit` and `pause` end that. */
   get exists(): boolean {
     return this.head.number > 0;
   }
 
   create(): void {
     if (this.exists) return;
+    this.isNew = true;
     this.head.number = newQueueNumber(this.context.tables);
     this.#prefix = be48(this.head.number);
     // They have the keys of no queue.
@@ -108,6 +112,10 @@ export class Queue {
     for (const name of Object.keys(this.#lists)) delete this.#lists[name as ListName];
     this.#addedBytes += this.root.length;
     this.#isChanged = true;
+  }
+
+  get isChanged(): boolean {
+    return this.#isChanged;
   }
 
   /** Call it after a change of `head`. */
@@ -251,7 +259,7 @@ export class Queue {
   }
 
   /** Tells the listeners of a change of the job's status. */
-  note(change: JournalLine['change'], { id, status }: Job): void {
+  note(change: JournalLine['change'], { id, status }: Pick<Job, 'id' | 'status'>): void {
     this.#journal ??= new ByteWriter(4096);
     const journal = this.#journal;
     journal.u8(JOB_CHANGES.indexOf(change));
@@ -280,5 +288,12 @@ export class Queue {
     moveTimers(this.context.tables, this.rootText, this.#timesBefore, this.head);
     this.#timesBefore = { dueMs: this.head.dueMs, endMs: this.head.endMs };
     return bytes;
+  }
+
+  /** Removes a saved queue that has no other rows. Returns the bytes that this adds. */
+  remove(): number {
+    this.#headRow.store(null);
+    moveTimers(this.context.tables, this.rootText, this.head, NO_TIMES);
+    return -this.head.bytes;
   }
 }

@@ -20,7 +20,7 @@ import { NEVER, textOfLease } from './rows.ts';
 export function roomIn(head: Head, nowMs: number): number {
   const { running, stopping } = head.counts;
   const free = head.concurrency === 0 ? Infinity : head.concurrency - running - stopping;
-  return head.isPaused ? 0 : Math.max(0, Math.min(free, freeStarts(head, nowMs)));
+  return head.isPaused || head.isRevived ? 0 : Math.max(0, Math.min(free, freeStarts(head, nowMs)));
 }
 
 export function take(queue: Queue, move: TakeJobs): JobMoveResult {

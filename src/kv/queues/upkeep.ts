@@ -17,6 +17,7 @@ import { NEVER, spanOf } from './rows.ts';
 /** Notes the end of a worker's lease. The next ticks return its jobs. */
 export function loseWorker(queue: Queue, worker: string): void {
   workerRowOf(queue.context.tables, worker, queue.rootText).store(null);
+  if (!queue.exists) return;
   queue.row('lostWorker', worker).store(EMPTY_BYTES);
   queue.head.endMs = 0;
   queue.touch();
@@ -26,7 +27,14 @@ export function tick(queue: Queue, { wallMs }: TickQueue): JobMoveResult {
   if (!queue.exists) return only('ok');
   const { head, context } = queue;
   const upkeep = new Upkeep(queue);
-  const hasLostWorker = upkeep.recoverJobs();
+  queue.hasTicked = true;
+  if (head.isRevived) {
+    // The journal wakes the workers.
+    queue.hasMoved = true;
+    const move = (job: Job): void => giveBack(queue, job, 0);
+    head.isRevived = !upkeep.each('stopping', {}, move) || !upkeep.each('running', {}, move);
+  }
+  const hasLostWorker = upkeep.recoverJobs() || head.isRevived;
   upkeep.each('ending', { rankMax: context.nowMs }, (job) => giveBack(queue, job));
   upkeep.each('delayed', { rankMax: wallMs }, (job) => {
     queue.unlist(job);
@@ -47,12 +55,12 @@ export function tick(queue: Queue, { wallMs }: TickQueue): JobMoveResult {
 }
 
 /** Ends a lingering handler, an offer, or the take of a lost worker. */
-function giveBack(queue: Queue, job: Job): void {
+function giveBack(queue: Queue, job: Job, losses = 1): void {
   if (job.state === 'stopping') return endLingering(queue, job);
   // A worker accepts an offer before it calls the handler.
   const isUnused = job.endMs > 0;
   withdraw(queue, job, isUnused);
-  if (!isUnused) job.losses++;
+  if (!isUnused) job.losses += losses;
   queue.note('pending', job);
   enqueue(queue, job);
 }

@@ -19,6 +19,8 @@ export class HistoryGauge {
   /** The next change to read. */
   #next = { revision: 0, sub: 0 };
   #liveBytes = 0;
+  /** Jobs have no history. */
+  #queueBytes = 0;
   #deadBytes = 0;
   /** `#deadBytes` at the end of some revisions, ascending. */
   readonly marks: HistoryMark[] = [];
@@ -39,7 +41,7 @@ export class HistoryGauge {
   }
 
   get liveBytes(): number {
-    return this.#liveBytes;
+    return this.#liveBytes + this.#queueBytes;
   }
 
   /** Old versions and deletions that a compaction to `revision` leaves. */
@@ -55,6 +57,7 @@ export class HistoryGauge {
 
   /** Counts the next changes. */
   step(rows: StateView): void {
+    this.#queueBytes = rows.queueBytes;
     const seen = [];
     let [bytes, isAll] = [0, true];
     for (const { id, change, rest } of rows.history(this.#next, { isSkimmed: true })) {
@@ -72,6 +75,8 @@ export class HistoryGauge {
       // Only the last change of a key has a row in an index.
       if (old !== null) this.#deadBytes += replaced - storedBytesOf(old.key, 0) / 2;
       if (isDeletion) this.#deadBytes += weight;
+      if (isDeletion && old !== null)
+        this.#deadBytes += rows.deletedQueueBytes(old.key, id.revision);
       this.#next = { revision: id.revision, sub: id.sub + 1 };
       bytes += replaced;
       if (bytes >= 2 * STEP.bytes) return;

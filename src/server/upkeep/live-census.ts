@@ -38,7 +38,7 @@ export class LiveCensus {
     const last = found.at(-1);
     if (last !== undefined) scan.from = keyAfter(last.key);
     if (found.length > 0) return;
-    this.bytes = scan.bytes;
+    this.bytes = scan.bytes + rows.queueBytes;
     this.#scan = null;
   }
 }

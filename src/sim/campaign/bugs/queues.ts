@@ -65,8 +65,8 @@ const IN_MOVES: readonly Bug[] = [
   ]),
   ...inFile('kv/queues/upkeep.js', [
     'the move tick counts a loss for an offer',
-    'if (!isUnused)\n job.losses++;',
-    'job.losses++;',
+    'if (!isUnused)\n job.losses +=',
+    'job.losses +=',
   ]),
 ];
 

@@ -26,6 +26,10 @@ export class ReplayCluster {
     return this.#level >= QUEUES_LEVEL;
   }
 
+  get life(): string | null {
+    return this.#life;
+  }
+
   /** Executes a cluster command and returns the number of skipped session ids. Null for others. */
   execute(bytes: Uint8Array): number | null {
     if (bytes[0] === MEMBER_COMMAND) return 0;

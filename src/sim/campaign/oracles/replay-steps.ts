@@ -212,8 +212,11 @@ export class ReplaySteps {
   #move({ range, stripBytes, to, limit, lease }: Move): TxnOperationResult {
     const keys = this.#keys;
     const chosen: (readonly [source: ReplayChange, name: string])[] = [];
+    const { queues } = this.#parts;
+    if (queues.startsWithQueue(range)) throw new Refused('a key of a queue');
     for (const source of keys.inside(range)) {
       if (chosen.length === limit) break;
+      if (queues.isOwner(source.key)) throw new Refused('a key of a queue');
       const name = bytesKey(to) + source.key.slice(stripBytes);
       if (name.length === 0 || name.length > KEY_BYTES_MAX) throw new Refused('a long name');
       if (keys.at(name) === null) chosen.push([source, name]);

@@ -83,7 +83,11 @@ export class Replay {
       leaseLives: (lease: bigint) => this.leaseLives(lease),
       count: (name: string) => counters.add(name),
     };
-    this.queues = new ReplayQueues({ ...shared, logMs: () => this.logMs });
+    this.queues = new ReplayQueues({
+      ...shared,
+      logMs: () => this.logMs,
+      life: () => this.#cluster.life,
+    });
     this.#steps = new ReplaySteps({
       ...shared,
       queues: this.queues,

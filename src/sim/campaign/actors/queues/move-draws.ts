@@ -11,7 +11,7 @@ import {
 import type { Condition, Step, TxnRequest } from '../../../../client/index.ts';
 import { jobCondition, queueStep } from '../../../../client/internal.ts';
 import type { Stream } from '../../../world/streams.ts';
-import { bytesOf, type Job, NO_JOB, stepsOf } from '../../oracles/queues/job.ts';
+import { bytesOf, type Job, NO_JOB, ownerOf, stepsOf } from '../../oracles/queues/job.ts';
 import type { Replay } from '../../oracles/replay.ts';
 import { STEP_LEASES } from '../step-draws.ts';
 
@@ -143,6 +143,7 @@ export class MoveDraws {
     if (stream.chance(0.7)) this.#root = DRAWN_ROOTS[0];
     const root = this.#root;
     if (stream.chance(0.1)) return { success: [this.#step([this.#moves.limit()]), this.#read()] };
+    if (stream.chance(0.005)) return { success: [{ delete: ownerOf(root) }, this.#read()] };
     const branch = (): Step[] => {
       this.#root = root;
       const first = this.#step();
@@ -205,6 +206,7 @@ export class MoveDraws {
 
   /** Some of these steps change a key that a move changes too, which refuses the transaction. */
   #keyStep(): Step {
+    if (this.#stream.chance(0.02)) return { delete: ownerOf(this.#root) };
     const { id, key } = this.#job('running');
     const steps = `${stepsOf(this.#root)}${id}/${key}`;
     const name = this.#stream.pick([

@@ -49,6 +49,10 @@ export function stepsOf(root: string): string {
   return root + bytesKey(checkpointsOf(bytesOf('')));
 }
 
+export function ownerOf(root: string): string {
+  return `${root}control/queue`;
+}
+
 /** A job with all fields empty. */
 export const NO_JOB: Readonly<Job> = {
   id: '',

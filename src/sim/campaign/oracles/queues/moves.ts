@@ -26,6 +26,8 @@ import {
 } from './job.ts';
 import { Admission, inTurn, jobOf, listOf, type Queue } from './queue.ts';
 
+const IDLE_MS = 5_000;
+
 type Outcome = JobMoveResult['outcome'];
 type Change = (typeof JOB_CHANGES)[number];
 
@@ -54,6 +56,9 @@ export class Moves {
   readonly events = new Map<string, string>();
   /** The ids of the jobs that lose their steps. */
   readonly dropped = new Set<string>();
+  /** True once a move has given the queue rows, if it had none. */
+  hasCreated = false;
+  #hasTicked = false;
   readonly #queue: Queue;
   readonly #around: Surroundings;
   readonly #admission: Admission;
@@ -68,7 +73,26 @@ export class Moves {
     return this.#admission.hasMoved || this.lines.length > 0;
   }
 
+  /** Call it after the last move. True if the empty queue goes now. */
+  close(hasSteps: boolean): boolean {
+    const [queue, { logMs }] = [this.#queue, this.#around];
+    const { jobs, isPaused, limits, idle } = queue;
+    if (jobs.length > 0 || isPaused || limits.concurrency + limits.rateJobs > 0) queue.idle = null;
+    else if (idle === null || this.writesJournal)
+      queue.idle = { untilMs: logMs + IDLE_MS, isClosed: false };
+    else if (this.#hasTicked && idle.untilMs <= logMs) {
+      if (idle.isClosed && !hasSteps) return true;
+      queue.idle = { untilMs: hasSteps ? Infinity : logMs, isClosed: true };
+      if (!hasSteps) this.#note('closed', NO_JOB);
+    }
+    return false;
+  }
+
   run(move: JobMove): Moved {
+    this.#hasTicked ||= move.type === 'tick';
+    if (move.type === 'limit') this.hasCreated ||= move.concurrency + move.rateJobs > 0;
+    if (move.type === 'pause') this.hasCreated ||= move.isPaused;
+    this.hasCreated ||= move.type === 'add' || move.type === 'restore';
     switch (move.type) {
       case 'add':
         return this.#add(textsOf(move));

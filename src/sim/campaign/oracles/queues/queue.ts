@@ -13,6 +13,8 @@ export interface Queue {
   lastLane: 'ahead' | 'ready';
   /** The source of `order` and `since`. */
   counter: number;
+  /** The log time at which an empty queue announces its end, or has done that. */
+  idle: { readonly untilMs: number; readonly isClosed: boolean } | null;
 }
 
 export function newQueue(): Queue {
@@ -25,6 +27,7 @@ export function newQueue(): Queue {
     workers: new Map(),
     lastLane: 'ready',
     counter: 0,
+    idle: null,
   };
 }
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { encodeCommand, type Operation } from '../../../../api/index.ts';
+import { encodeCommand, MOVES, type Operation } from '../../../../api/index.ts';
 import { txnOf } from '../../../../client/internal.ts';
 import { seedsOr, sized } from '../../../../io/testing/variables.ts';
 import { encodeClusterCommand, LEVEL_MAX } from '../../../../kv/index.ts';
@@ -11,6 +11,7 @@ import { MoveDraws } from '../../actors/queues/move-draws.ts';
 import { STEP_LEASES } from '../../actors/step-draws.ts';
 import { Replay } from '../replay.ts';
 import { Twins } from '../twins.ts';
+import { bytesOf } from './job.ts';
 import { MOVE_SITUATIONS } from './replay-queues.ts';
 
 const SEEDS = seedsOr(sized({ quick: 2, wide: 20, exhaustive: 1_000 }));
@@ -35,6 +36,14 @@ test.each(SEEDS)('the state machine answers random moves as the model does (seed
   const draw = (): Operation => {
     const lease = stream.pick(STEP_LEASES);
     if (stream.chance(0.1)) return { type: 'leaseGrant', lease, ttlMs: 2_000 };
+    if (stream.chance(0.03)) {
+      // The drawn queues are never empty for long.
+      const move = stream.chance(0.8)
+        ? MOVES.tick
+        : { ...MOVES.pause, isPaused: stream.chance(0.4) };
+      const step = { type: 'jobs', root: bytesOf('idle/'), moves: [move] } as const;
+      return { type: 'txn', compares: [], success: [step], failure: [] };
+    }
     return txnOf(draws.txn(), 'bytes');
   };
   apply(encodeClusterCommand({ level: LEVEL_MAX, life: null, isProvisional: false }));
@@ -42,5 +51,7 @@ test.each(SEEDS)('the state machine answers random moves as the model does (seed
     timeMs += stream.pick([0, 1, 10, 100]);
     apply(encodeCommand({ type: 'operation', session: null, operation: draw() }));
   }
-  expect(MOVE_SITUATIONS.filter((name) => counters.get(name) === 0)).toEqual([]);
+  expect(
+    [...MOVE_SITUATIONS, 'queue: removed itself'].filter((name) => counters.get(name) === 0),
+  ).toEqual([]);
 });

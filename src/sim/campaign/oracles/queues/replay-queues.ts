@@ -7,12 +7,13 @@ import {
   type JobStepRow,
   type JobsResult,
   type JobsStep,
+  type KeyRange,
   type ReadJobs,
   type ReadJobsResult,
 } from '../../../../api/index.ts';
 import { assert, ByteWriter, bytesKey } from '../../../../lib/index.ts';
 import type { ReplayChange, ReplayKeys } from '../replay-keys.ts';
-import { bytesOf, type Job, NO_JOB, recordOf, stepsOf } from './job.ts';
+import { bytesOf, type Job, NO_JOB, ownerOf, recordOf, stepsOf } from './job.ts';
 import { Moves } from './moves.ts';
 import { Admission, copyOf, inTurn, jobNamed, listOf, newQueue, type Queue } from './queue.ts';
 
@@ -47,6 +48,7 @@ export const MOVE_SITUATIONS = Object.entries(OUTCOMES).flatMap(([type, outcomes
 export interface QueueParts {
   readonly keys: ReplayKeys;
   readonly logMs: () => number;
+  readonly life: () => string | null;
   readonly leaseLives: (lease: bigint) => boolean;
   /** Counts a situation. */
   readonly count: (name: string) => void;
@@ -65,6 +67,10 @@ export class ReplayQueues {
   readonly #parts: QueueParts;
   readonly #queues = new Map<string, Queue>();
   readonly #open = new Map<string, Open>();
+  /** The roots of those that have got moves, in that order. */
+  readonly #moved = new Set<string>();
+  /** The leases that have taken jobs in a queue that is gone. They count for the next one. */
+  readonly #formerWorkers = new Map<string, Queue['workers']>();
   #isRefused = false;
 
   constructor(parts: QueueParts) {
@@ -81,7 +87,19 @@ export class ReplayQueues {
     return jobNamed(this.#queues.get(bytesKey(root)) ?? newQueue(), bytesKey(id))?.revision ?? 0;
   }
 
+  isOwner(key: string): boolean {
+    return this.#queues.keys().some((root) => ownerOf(root) === key);
+  }
+
+  /** Whether the range has the owner key of the first queue from its start on. */
+  startsWithQueue({ from, to }: KeyRange): boolean {
+    const roots = [...this.#queues.keys()].filter((root) => this.#exists(root));
+    const [first] = roots.filter((root) => root >= bytesKey(from)).sort();
+    return first !== undefined && (to === null || ownerOf(first) < bytesKey(to));
+  }
+
   endLease(lease: bigint): void {
+    for (const workers of this.#formerWorkers.values()) workers.delete(lease);
     for (const { workers } of this.#queues.values()) {
       if (workers.has(lease)) workers.set(lease, 'lost');
     }
@@ -89,6 +107,7 @@ export class ReplayQueues {
 
   execute(step: JobsStep): JobsResult {
     const { moves, taken } = this.#opened(bytesKey(step.root));
+    this.#moved.add(bytesKey(step.root));
     const withSteps = (job: Job): JobRecord => {
       const steps: JobStepRow[] = [];
       if (job.takes > 1 || job.events.length > 0) taken.push({ id: job.id, steps });
@@ -140,19 +159,20 @@ export class ReplayQueues {
    */
   close(): boolean {
     const { keys } = this.#parts;
-    if (this.#isRefused) return false;
-    for (const [root, { moves }] of this.#open) {
+    if (this.#isRefused || this.#moved.values().some((root) => keys.isChanged(ownerOf(root))))
+      return false;
+    const open = [...this.#moved].map((root) => [root, this.#opened(root)] as const);
+    if (!this.#changeOwners(open)) return false;
+    for (const [root, { moves }] of open) {
       const doomed = [...moves.dropped].flatMap((id) => this.#stepsOfJob(root, id));
       if (doomed.some(({ revision }) => revision > keys.revision)) return false;
       for (const { key } of doomed) keys.delete(key);
     }
-    for (const [key, value] of [...this.#open].flatMap(([root, { moves }]) =>
-      putsOf(root, moves),
-    )) {
+    for (const [key, value] of open.flatMap(([root, { moves }]) => putsOf(root, moves))) {
       if (keys.isChanged(key)) return false;
       keys.put(key, value, null);
     }
-    for (const [root, { queue, taken }] of this.#open) {
+    for (const [root, { queue, taken }] of open) {
       this.#queues.set(root, queue);
       for (const { id, steps } of taken) {
         for (const { key, revision, value } of this.#stepsOfJob(root, id)) {
@@ -161,20 +181,52 @@ export class ReplayQueues {
         }
       }
     }
+    for (const [root, { workers }] of this.#queues) {
+      if (this.#exists(root)) this.#formerWorkers.delete(root);
+      else {
+        this.#formerWorkers.set(root, new Map([...workers].filter(([, life]) => life === 'alive')));
+        this.#queues.delete(root);
+      }
+    }
     this.#open.clear();
+    this.#moved.clear();
     return true;
+  }
+
+  /** Creates and removes queues. False if another step has changed the journal of a removed one. */
+  #changeOwners(open: readonly (readonly [string, Open])[]): boolean {
+    const { keys, life, count } = this.#parts;
+    for (const [root, { moves }] of open) {
+      if (!this.#exists(root) && !moves.hasCreated) continue;
+      const owner = JSON.stringify({ cluster: life() ?? '', revision: keys.revision + 1 });
+      if (!this.#exists(root)) keys.put(ownerOf(root), bytesOf(owner), null);
+      if (!moves.close(keys.below(stepsOf(root)).length > 0)) continue;
+      const journal = `${root}id/%journal`;
+      if (keys.isChanged(journal)) return false;
+      for (const key of [ownerOf(root), journal]) if (keys.at(key) !== null) keys.delete(key);
+      count('queue: removed itself');
+    }
+    return true;
+  }
+
+  #exists(root: string): boolean {
+    return this.#parts.keys.at(ownerOf(root)) !== null;
   }
 
   /** Discards the changes of the current command. */
   rollBack(): void {
+    this.#moved.clear();
     this.#isRefused = false;
     this.#open.clear();
   }
 
   #opened(root: string): Open {
+    if (this.#parts.keys.isChanged(ownerOf(root))) this.#open.delete(root);
     return this.#open.getOrInsertComputed(root, () => {
       const { keys, logMs, leaseLives } = this.#parts;
-      const queue = copyOf(this.#queues.get(root) ?? newQueue());
+      const workers = this.#formerWorkers.get(root) ?? new Map();
+      const stored = this.#exists(root) ? this.#queues.get(root) : undefined;
+      const queue = copyOf(stored ?? { ...newQueue(), workers });
       const hasStep = (name: string): boolean => keys.at(stepsOf(root) + name) !== null;
       const around = { revision: keys.revision + 1, logMs: logMs(), leaseLives, hasStep };
       return { queue, moves: new Moves(queue, around), taken: [] };
