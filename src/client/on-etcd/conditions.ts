@@ -1,12 +1,6 @@
-import {
-  type Compare,
-  isSingleKey,
-  type KeyRange,
-  type KeyValue,
-  KvError,
-} from '../../api/index.ts';
+import { type Compare, isSingleKey, type KeyRange, type KeyValue } from '../../api/index.ts';
 import { compareBytes, EMPTY_BYTES } from '../../lib/index.ts';
-import { nullOn } from './errors.ts';
+import { noQueues, nullOn } from './errors.ts';
 import { visibleRange } from './keys.ts';
 import { read, readOf, unchanged } from './kv.ts';
 import type { RevisionView } from './view.ts';
@@ -82,7 +76,7 @@ function orderOf(kv: KeyValue, operand: Compare['operand']): number {
     case 'unchangedSince':
       return Math.max(0, kv.modRevision - operand.value);
     case 'job':
-      throw new KvError('INVALID_ARGUMENT', 'etcd has no moves of jobs');
+      throw noQueues();
     default:
       return kv[operand.target] - operand.value;
   }

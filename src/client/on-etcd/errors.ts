@@ -72,3 +72,9 @@ export function refusalOf(error: unknown): ErrorResult {
   const refusal = { type: 'error', code, message, leader: null } as const;
   return compactRevision === null ? refusal : { ...refusal, compactRevision };
 }
+
+/** The moves of a queue need log time, a leader's ticks and the ends of leases. */
+export function noQueues(): KvError {
+  const said = 'a queue needs a Quorate cluster, and this store is etcd';
+  return new KvError('INVALID_ARGUMENT', `${said}: move its jobs with quorate export and import`);
+}

@@ -17,6 +17,7 @@ import {
 import { concatBytes, EMPTY_BYTES, unreachable } from '../../lib/index.ts';
 import { judge, noPutAfter } from './conditions.ts';
 import type { Connection } from './connection.ts';
+import { noQueues } from './errors.ts';
 import { visibleKey, visibleRange } from './keys.ts';
 import { type Native, probeOf, read, unchanged } from './kv.ts';
 import { RevisionView } from './view.ts';
@@ -99,7 +100,7 @@ class Planner {
         return await this.#addTxn(operation);
       case 'jobs':
       case 'readJobs':
-        throw new KvError('INVALID_ARGUMENT', 'etcd has no moves of jobs');
+        throw noQueues();
       default:
         return unreachable(operation);
     }

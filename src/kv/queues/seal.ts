@@ -34,7 +34,7 @@ const [SEALED, MARKED] = ['n', 'o'];
 const PROBED_KEYS = 16;
 /** Only the converter searches more names for old queues, because a read would do so each time. */
 const SEARCHED_NAMES_MAX = 1_000;
-const NAME_CHARACTERS_MAX = 200;
+const NAME_CHARACTERS_MAX = 4_096;
 const FOLDERS = [...Object.keys(OLD_FOLDERS), CARRIED_FOLDER];
 /** The rest of these keys is an id, so only the whole folder is a prefix that a program uses. */
 const FLAT_FOLDERS = ['id/', 'failed/', 'control/unique/'];
@@ -79,7 +79,7 @@ export class SealCheck {
     if (mark.value === null) return;
     if (!FOLDERS.some((folder) => hasKeysIn(mvcc, root, folder))) {
       if (moves) mark.store(null);
-    } else if (!this.#isConverter) throw refusal('unconverted');
+    } else if (!this.#isConverter) throw refusal('unconverted', root);
   }
 
   /** A read only checks that a move could seal the namespace. */
