@@ -131,6 +131,7 @@ export {
 } from './operations.ts';
 export { afterFailedJob, afterGroup, afterPriority } from './queues/cursors.ts';
 export { MOVES, READ_JOBS } from './queues/defaults.ts';
+export { heldTakeOf } from './queues/held-take.ts';
 export {
   checkpointsOf,
   decodeJournal,
@@ -139,9 +140,19 @@ export {
   journalKeyOf,
   ownerKeyOf,
   rangeOfReadJobs,
+  rootOfOwnerKey,
 } from './queues/journal.ts';
 export { JOB_LIMITS } from './queues/limits.ts';
 export * from './queues/moves.ts';
+export {
+  CARRIED_FOLDER,
+  CONVERTER_KEY,
+  isOldValue,
+  OLD_FOLDERS,
+  placesOf,
+  type QueuePlace,
+  SEAL_REFUSALS,
+} from './queues/old-keys.ts';
 export { jobReference, referenceKindOf } from './queues/references.ts';
 export { STOPPING_BYTE } from './queues/validate.ts';
 export {

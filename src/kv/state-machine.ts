@@ -64,6 +64,8 @@ import {
   writePositionRow,
 } from './position.ts';
 import { dueQueues, firstQueueTimes, type QueueTimes } from './queues/directory.ts';
+import { outlookOf, type QueueOutlook } from './queues/outlook.ts';
+import { refusalOfOldRange } from './queues/seal.ts';
 import { keepReceipt } from './receipt.ts';
 import { decodedCall, decodedCommand, errorOf, NOT_A_COMMAND, refuse } from './refusals.ts';
 import { hashText } from './row-hash.ts';
@@ -181,6 +183,11 @@ export class KvStateMachine {
     return this.#guard.refusalOf(sender, need);
   }
 
+  /** Null unless the range has the old keys of a queue in a sealed namespace. */
+  refusalOfWatch(range: KeyRange): KvError | null {
+    return refusalOfOldRange(this.#mvcc, range);
+  }
+
   /** Null until a leader records the members. Each change creates a new object. */
   get members(): Members | null {
     return this.#members.present;
@@ -203,7 +210,7 @@ export class KvStateMachine {
 
   /** True while compacted rows await removal. Every batch removes some, even an empty one. */
   get compacting(): boolean {
-    return this.#compaction.next !== null;
+    return this.#compaction.next !== null || this.#operations.queueSweep.isBusy;
   }
 
   /** True while compacting, or while a new quota counts the existing keys. */
@@ -265,9 +272,26 @@ export class KvStateMachine {
     return firstQueueTimes(this.#tables);
   }
 
+  /** The size of the jobs of all queues. */
+  get queueBytes(): number {
+    return this.#mvcc.quotas.queueBytes;
+  }
+
   /** The roots of the first queues that need a tick at these times. */
   dueQueues(now: QueueTimes, limit: number): Uint8Array[] {
     return dueQueues(this.#tables, now, limit);
+  }
+
+  /**
+   * The roots of the queues that got moves in the last batch, as `bytesKey` spells them. The value
+   * is true if a tick has taken jobs back from a worker. It is a hint, and no part of the state.
+   */
+  get movedQueues(): ReadonlyMap<string, boolean> {
+    return this.#tables.movedQueues;
+  }
+
+  queueOutlook(root: string, nowMs: number): QueueOutlook {
+    return outlookOf(this.#tables, root, nowMs);
   }
 
   /** See `Sessions.keptBytes`. */
@@ -317,6 +341,7 @@ export class KvStateMachine {
     const preparation = this.#compaction.preparation();
     if (preparation !== null) yield* preparation;
     this.#isApplying = true;
+    if (this.movedQueues.size > 0) this.#tables.movedQueues.clear();
     this.#time.advance({ term, timeMs }, this.level);
     this.#sessions.endExpired(this.level);
     if (this.#index === 0 && this.level > FIRST_LEVEL) this.#saveCluster();

@@ -15,6 +15,8 @@ import type { Compaction } from '../compaction/compaction.ts';
 import { keyLimitAt, rulesAt } from '../levels.ts';
 import type { KvLimits } from '../limits.ts';
 import type { Mvcc } from '../mvcc.ts';
+import { QueueSweep } from '../queues/deleted.ts';
+import { deleteWithSeals, refuseOldKeys } from '../queues/seal.ts';
 import { errorOf, refuse } from '../refusals.ts';
 import { allOrNothing } from './all-or-nothing.ts';
 import { changeLease, endLease, fixLeases, type LeaseParts } from './lease-commands.ts';
@@ -29,6 +31,7 @@ export interface OperationParts extends LeaseParts {
 
 /** Executes the operations of a batch on keys and leases. */
 export class Operations {
+  readonly queueSweep: QueueSweep;
   readonly #parts: OperationParts;
   readonly #mvcc: Mvcc;
   readonly #guard: AccessGuard;
@@ -39,6 +42,7 @@ export class Operations {
     this.#parts = parts;
     this.#mvcc = parts.mvcc;
     this.#guard = parts.guard;
+    this.queueSweep = new QueueSweep(parts.mvcc.tables, parts.mvcc.compactRevision);
   }
 
   /** Deletes each expired lease with its keys in one revision, up to the batch's row limit. */
@@ -58,6 +62,7 @@ export class Operations {
 
   endBatch(level: number): void {
     this.#mvcc.endBatch();
+    this.queueSweep.advance(this.#mvcc.compactRevision);
     this.#parts.compaction.advance(this.#mvcc.compactRevision, { changes: this.#changes, level });
   }
 
@@ -73,6 +78,7 @@ export class Operations {
       else refuse(yield* validateInSteps(operation, raised));
       this.#guard.demandOperation(rights, operation);
       if (operation.type === 'skip') return { type: 'skip' };
+      if (operation.type !== 'txn') refuseOldKeys(this.#mvcc, operation);
       if (raised !== null) yield* this.#mvcc.preparationOf(operation) ?? [];
       fixLeases(operation, this.#parts.leases, level);
       this.#mvcc.begin(raised);
@@ -82,7 +88,8 @@ export class Operations {
       const change = this.#change(operation, rights, rowsMax, level);
       const result = 'type' in change ? change : yield* change;
       this.#changes += this.#mvcc.commit();
-      if (rulesAt(level).holds) this.#parts.holds.note(result, this.#mvcc.revision);
+      if (rulesAt(level).holds)
+        this.#parts.holds.note(result, this.#mvcc.revision, this.#mvcc.owners.hasDeletedJobs);
       return result;
     } catch (cause) {
       return errorOf(cause);
@@ -102,7 +109,7 @@ export class Operations {
       case 'append':
         return this.#mvcc.append(operation);
       case 'delete':
-        return allOrNothing(this.#mvcc, (mvcc) => mvcc.delete(operation));
+        return allOrNothing(this.#mvcc, (mvcc) => deleteWithSeals(mvcc, operation));
       case 'txn':
         return allOrNothing(
           this.#mvcc,

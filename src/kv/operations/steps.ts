@@ -15,6 +15,7 @@ import { briefCopy, briefKey, unreachable, type Work } from '../../lib/index.ts'
 import { keyLimitAt } from '../levels.ts';
 import type { Mvcc } from '../mvcc.ts';
 import type { OpenQueues } from '../queues/open-queues.ts';
+import type { SealCheck } from '../queues/seal.ts';
 import { readKeyRow } from '../rows.ts';
 import type { RowMeter } from './row-meter.ts';
 
@@ -24,6 +25,7 @@ import type { RowMeter } from './row-meter.ts';
 export interface TxnParts {
   /** Null for a query, which holds up no write, and at older feature levels. */
   readonly meter: RowMeter | null;
+  readonly seal: SealCheck;
   readonly queues: () => OpenQueues;
 }
 
@@ -31,7 +33,7 @@ export interface TxnParts {
 export function* executeComputed(
   mvcc: Mvcc,
   step: ComputedStep,
-  { meter, queues }: TxnParts,
+  { meter, seal, queues }: TxnParts,
 ): Work<ComputedResult> {
   switch (step.type) {
     case 'increment':
@@ -39,8 +41,10 @@ export function* executeComputed(
     case 'move':
       return yield* executeMove(mvcc, step, meter);
     case 'jobs':
+      yield* seal.beforeMoves(step);
       return queues().execute(step);
     case 'readJobs':
+      yield* seal.beforeRead(step.root);
       return queues().read(step);
     default:
       return unreachable(step);
@@ -60,11 +64,13 @@ function* executeMove(mvcc: Mvcc, move: Move, meter: RowMeter | null): Work<Move
   const chosen: { readonly from: Uint8Array; readonly old: Uint8Array; readonly put: Put }[] = [];
   const limits = keyLimitAt(mvcc.level);
   let bytes = 0;
+  mvcc.owners.refuseRename(move.range);
   for (const { key, value: stored } of mvcc.tables.range('keys', move.range)) {
     const [row, old] = [readKeyRow(stored), briefKey(stored)];
     if (mvcc.shouldPause()) yield;
     // The key and its target.
     meter?.add(2);
+    mvcc.owners.refuseRenameOf(key);
     const target = movedKey(move, key, limits);
     if (mvcc.find(target) !== null) continue;
     const value = briefCopy(mvcc.valueOf(row));
