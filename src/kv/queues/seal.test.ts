@@ -38,7 +38,7 @@ class Scene extends QueueScene {
     return this.try(txn([CONVERTER], steps));
   }
 
-  ask(query: Query['query']): string {
+  tryRead(query: Query['query']): string {
     return kindOf(decodeAnswer(this.machine.query({ serializable: true, query })));
   }
 
@@ -53,7 +53,7 @@ class Scene extends QueueScene {
       prevKv: false,
       waitMs: 0,
     } as const;
-    return [...new Set([this.ask(txn([compare], [])), this.ask(changes), watch])].join();
+    return [...new Set([this.tryRead(txn([compare], [])), this.tryRead(changes), watch])].join();
   }
 }
 
@@ -82,17 +82,17 @@ describe('the seal of a namespace', () => {
     const scene = new Scene();
     scene.run(put('queue/other/ready/1', JOB));
     expect(scene.try(txn([], [ADD]))).toBe('unconverted');
-    expect(scene.ask(txn([], [readStep({})]))).toBe('unconverted');
+    expect(scene.tryRead(txn([], [readStep({})]))).toBe('unconverted');
     expect(scene.look(prefix('queue/other/ready/'))).toBe('ok');
     expect(scene.convert(jobs())).toBe('ok');
     expect(scene.try(txn([], [ADD]))).toBe('ok');
     const other = txn([], [readStep({ root: 'queue/other/' })]);
-    expect([scene.ask(other), scene.look(key('queue/other/id/a'))]).toEqual([
+    expect([scene.tryRead(other), scene.look(key('queue/other/id/a'))]).toEqual([
       'unconverted',
       'sealed',
     ]);
     expect(scene.convert(remove(key('queue/other/ready/1')))).toBe('ok');
-    expect(scene.ask(other)).toBe('ok');
+    expect(scene.tryRead(other)).toBe('ok');
   });
 
   test('a living worker of an old release prevents the seal, and a copy of its key does not', () => {
@@ -140,7 +140,7 @@ describe('the seal of a namespace', () => {
     const scene = new Scene();
     scene.run(put('queue/other/control/carried/1', 'x'));
     expect(scene.try(txn([], [ADD]))).toBe('ok');
-    expect(scene.ask(txn([], [readStep({ root: 'queue/other/' })]))).toBe('unconverted');
+    expect(scene.tryRead(txn([], [readStep({ root: 'queue/other/' })]))).toBe('unconverted');
   });
 
   test('it ends with the deletion of the whole namespace, but not of one queue', () => {
