@@ -37,7 +37,8 @@ export function restore(queue: Queue, move: RestoreJob): JobMoveResult {
   const job = newJob(queue, id, move);
   if (!hasKey && move.state !== 'failed') job.deduplication = '';
   job.status = move.status;
-  job.hasBegun = move.hasBegun;
+  // A successor must stay replaceable, because its key has no room for a third job.
+  job.hasBegun = move.hasBegun && !(hasKey && queue.deduplication(job.deduplication).next === id);
   job.isAhead ||= move.hasBegun;
   job.losses = move.losses;
   if (move.state === 'pending') job.awaits = move.awaits;
@@ -45,7 +46,7 @@ export function restore(queue: Queue, move: RestoreJob): JobMoveResult {
   if (move.state === 'done') job.endMs = roundedEnd(queue.context.nowMs, move.doneKeepMs);
   else {
     // Its next take and its end then look for its steps.
-    job.takes = Number(move.hasBegun || move.hasSteps);
+    job.takes = Math.max(move.takes, Number(move.hasBegun || move.hasSteps));
     job.events = move.events === 0 ? 0 : move.events + 1;
   }
   if (move.state === 'pending') enqueue(queue, job);

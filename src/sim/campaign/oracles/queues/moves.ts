@@ -151,7 +151,7 @@ export class Moves {
   #restore(move: Texts<RestoreJob>): Outcome {
     const queue = this.#queue;
     if (jobOf(queue, move.id) !== undefined) return 'exists';
-    const { type, state, events, hasSteps, doneKeepMs, holdsKey, ...fields } = move;
+    const { type, state, events, takes, hasSteps, doneKeepMs, holdsKey, ...fields } = move;
     const job: Job = { ...NO_JOB, ...fields, order: ++queue.counter };
     if (job.group === '') job.groupConcurrency = 0;
     job.isAhead ||= job.hasBegun;
@@ -167,9 +167,10 @@ export class Moves {
     if (job.claim === 'none' && state !== 'failed') job.deduplication = '';
     if (state === 'done') job.endMs = this.#roundedEnd(doneKeepMs);
     else {
-      job.takes = job.hasBegun || hasSteps ? 1 : 0;
+      job.takes = Math.max(takes, job.hasBegun || hasSteps ? 1 : 0);
       job.events = Array.from({ length: events }, () => true);
     }
+    if (job.claim === 'successor') job.hasBegun = false;
     queue.jobs.push(job);
     if (state === 'pending') this.#admission.admit(job);
     else this.#admission.enter(Object.assign(job, { dueMs: 0, awaits: [] }), state);
