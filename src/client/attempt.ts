@@ -54,9 +54,6 @@ interface Seen {
   readonly modRevision: number | null;
 }
 
-/** Adds a recipe's steps and conditions again. False if the whole function must run again. */
-export type Reviser = (options: CallOptions) => Promise<boolean>;
-
 /** A write whose result depends on the stored value. */
 export type Change = Increment | Append;
 
@@ -108,9 +105,6 @@ export class TransactionAttempt {
   #required: Compare[] = [];
   /** Those of them that a recipe has added for itself. */
   #uncounted: Compare[] = [];
-  /** Those of them that `#reviser` can plan again. Null for none. */
-  #revisable: Set<TxnOperation | Compare> | null = null;
-  #reviser: Reviser | null = null;
 
   constructor(core: Reader, what: string, options: CallOptions) {
     this.#core = core;
@@ -181,13 +175,11 @@ export class TransactionAttempt {
   }
 
   /** Adds a step, or replaces the step of that name. Reads do not see its effect. */
-  step(step: TxnOperation, name: string | null, reviser: Reviser | null): void {
-    if (reviser !== null) this.#markRevisable([step], reviser);
+  step(step: TxnOperation, name: string | null): void {
     this.#steps.set(name ?? Symbol(), step);
   }
 
-  require(compares: readonly Compare[], reviser: Reviser | null): void {
-    if (reviser !== null) this.#markRevisable(compares, reviser);
+  require(compares: readonly Compare[]): void {
     for (const compare of compares) this.#required.push(compare);
   }
 
@@ -232,29 +224,6 @@ export class TransactionAttempt {
     const query: Txn = { type: 'txn', compares, success: [], failure: [] };
     const answer = await this.#core.ask(this.#what, { serializable: false, query }, this.#options);
     return answer.type === 'txn' && answer.succeeded;
-  }
-
-  /** After a conflict of only these parts, `revise` replaces them. An attempt has one reviser. */
-  #markRevisable(parts: readonly (TxnOperation | Compare)[], reviser: Reviser): void {
-    this.#reviser = reviser;
-    this.#revisable ??= new Set();
-    for (const part of parts) this.#revisable.add(part);
-  }
-
-  /** Call after a failed commit. True if all conditions hold that are not revisable. */
-  async mayRevise({ compares: all }: Txn): Promise<boolean> {
-    const compares = all.filter((compare) => this.#revisable?.has(compare) !== true);
-    return compares.length < all.length && (await this.#hold(compares));
-  }
-
-  /** True if the commit may be tried again. */
-  async revise(): Promise<boolean> {
-    const outdated = this.#revisable;
-    if (outdated === null || this.#reviser === null) return false;
-    this.#revisable = null;
-    this.#required = this.#required.filter((compare) => !outdated.has(compare));
-    for (const [name, step] of this.#steps) if (outdated.has(step)) this.#steps.delete(name);
-    return await this.#reviser(this.#options);
   }
 
   /** Number of writes so far. */

@@ -35,6 +35,7 @@ export {
   scopesSince,
 } from './coordination/scopes.ts';
 export { watchForDeadlock } from './coordination/self-waits.ts';
+export { HINTS } from './coordination/watch.ts';
 export { ClerkCore } from './core.ts';
 export { eitherOf } from './either-signal.ts';
 export { asRefusal, hasCode, mayEnterAgain, traitsOf } from './error-traits.ts';

@@ -127,9 +127,6 @@ export const CLERK_LIMITS = {
   reservationsMax: 64,
   /** Compactions that one read or commit of a transaction outlives. */
   revisionMovesMax: 5,
-  /** A recipe plans its part of one commit again so often, each time after a random pause. */
-  replansMax: 100,
-  replanPause: { firstMs: 8, maxMs: 1_000 },
   /** A key outlives its `ttlMs` by at most `ttlMs` divided by this. */
   expiryStepsPerLife: 32,
   /** The cluster grants no shorter lease. */

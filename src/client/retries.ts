@@ -253,7 +253,7 @@ export class TransactionRetrier {
     );
     if (ends.length > 0) await this.#yieldTo(ends);
     if (isOutdated()) return null;
-    for (let moves = 0, replans = 0; moves <= CLERK_LIMITS.revisionMovesMax;) {
+    for (let moves = 0; moves <= CLERK_LIMITS.revisionMovesMax; moves++) {
       const txn = attempt.toTxn();
       const { answer } = await this.#commit(txn, isOutdated);
       const { succeeded, revision } = expectType(answer, 'txn', { what, repeatedSeq: null });
@@ -261,19 +261,8 @@ export class TransactionRetrier {
         this.#turn?.end({ updates: attempt.updates(), revision });
         return { result, revision };
       }
-      if (isOutdated()) break;
-      if (await attempt.outlivesCompaction(txn)) moves++;
-      else if (!(await this.#revise(attempt, txn, replans++))) break;
-      if (isOutdated()) break;
+      if (isOutdated() || !(await attempt.outlivesCompaction(txn)) || isOutdated()) break;
     }
     return null;
-  }
-
-  /** True if only a recipe's own conditions have failed, and it has planned its steps again. */
-  async #revise(attempt: TransactionAttempt, failed: Txn, replans: number): Promise<boolean> {
-    if (replans === CLERK_LIMITS.replansMax || !(await attempt.mayRevise(failed))) return false;
-    const windowMs = backoffMs(replans, CLERK_LIMITS.replanPause);
-    await pause(this.#core, 1 + (this.#core.random.uint32() % windowMs), this.#options.signal);
-    return await attempt.revise();
   }
 }

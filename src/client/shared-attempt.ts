@@ -356,9 +356,9 @@ export class SharedAttempt implements Recorder {
     if (call.type === 'put') attempt.put(call.put);
     else if (call.type === 'change') attempt.change(call.change);
     else if (call.type === 'delete') attempt.delete(call.range);
-    else if (call.type === 'step') attempt.step(call.step, call.name, null);
+    else if (call.type === 'step') attempt.step(call.step, call.name);
     else if (call.type === 'require') {
-      const add = (): void => attempt.require(call.compares, null);
+      const add = (): void => attempt.require(call.compares);
       if (call.isOwn) add();
       else attempt.uncounted(add);
     }

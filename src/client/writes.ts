@@ -1,6 +1,7 @@
 import {
   type Answer,
   type Compare,
+  isReadTxn,
   isSingleKey,
   type Put,
   singleKey,
@@ -202,6 +203,9 @@ export async function txn<A extends ValueAs>(
 ): Promise<TxnOutcome<A>> {
   rejectUnknownOptions('txn', options, TXN_NAMES);
   const txn = txnOf(request, formatOf(core, options));
+  // A queue reads its jobs with a step. That must need no session, no sync and no right to write.
+  if (txn.success[0]?.type === 'readJobs' && isReadTxn(txn))
+    return await readTxn(core, txn, options);
   const written = await core.write('txn', txn, options);
   const result = expectType(written.answer, 'txn', wanted('txn', options));
   const as = formatOf(core, options);
@@ -210,6 +214,17 @@ export async function txn<A extends ValueAs>(
   );
   const { revision, succeeded } = result;
   return marked(written, { seq: written.seq, revision, succeeded, results });
+}
+
+async function readTxn<A extends ValueAs>(
+  core: Core,
+  query: Txn,
+  options: WriteOptions & Format<A>,
+): Promise<TxnOutcome<A>> {
+  const answer = await core.ask('read', { serializable: false, query }, options);
+  const { revision, succeeded, results } = expectType(answer, 'txn', wanted('txn', {}));
+  const as = formatOf(core, options);
+  return { seq: 0, revision, succeeded, results: results.map((one) => stepOutcomeOf(one, as)) };
 }
 
 /** See `clerk.compact`. */

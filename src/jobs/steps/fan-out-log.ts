@@ -15,7 +15,7 @@ import {
 import type { Access } from '../records/access.ts';
 import { ROW_BYTES } from '../records/depth.ts';
 import { QUEUE_LIMITS } from '../records/limits.ts';
-import { fenceOf, SHARED_CHARACTERS_MAX, useReserve } from '../records/writes.ts';
+import { SHARED_CHARACTERS_MAX, useReserve } from '../records/writes.ts';
 import { accessOf } from '../run/context.ts';
 import type { Call, CheckpointStore } from './checkpoint-store.ts';
 
@@ -132,7 +132,7 @@ export class FanOutLog {
     }
     steps.push({ put: keys.state, value: encode(state) });
     // Such a second end can replace an event meanwhile. The batch is then read again.
-    const unchanged = events.map((entry) => fenceOf({ entry }));
+    const unchanged = events.map(({ key, modRevision }) => ({ key, modRevision }));
     if (!(await this.#store.write(steps, unchanged))) return await this.#moveAgain(events);
     this.state = state;
     for (const index of succeeded) this.#failed?.delete(index);

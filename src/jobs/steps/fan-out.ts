@@ -21,7 +21,7 @@ import { bytesOfJob, ROW_BYTES } from '../records/depth.ts';
 import { QUEUE_LIMITS } from '../records/limits.ts';
 import { type ChildEnd, eventOf } from '../records/parents.ts';
 import { StepError } from '../records/step-error.ts';
-import { SHARED_CHARACTERS_MAX } from '../records/writes.ts';
+import { SHARED_CHARACTERS_MAX, SHARED_JOBS_MAX } from '../records/writes.ts';
 import { accessOf } from '../run/context.ts';
 import type { FanOutOptions, FanOutResult } from '../run/fan-out.ts';
 import { FAN_OUT_RULES, ITEMS } from '../run/rules.ts';

@@ -1,7 +1,9 @@
 import { inspect } from 'node:util';
 import { afterAll, beforeAll, onTestFinished, vi } from 'vitest';
+import { MOVES } from '../../api/index.ts';
 import type { Clerk } from '../../client/index.ts';
-import { jobOf, Keys, type Located } from '../../jobs/format/index.ts';
+import { Keys, type Located, locate, workerNameOf } from '../../jobs/format/index.ts';
+import { movesOn, resultsOf } from '../../jobs/records/writes.ts';
 import type { WorkerContext } from '../../jobs/run/context.ts';
 import { WorkerSettings } from '../../jobs/run/worker-settings.ts';
 import { Members } from '../../server/testing/members.ts';
@@ -46,12 +48,14 @@ export async function queueScene(clerk: Clerk) {
   const options = { onError() {} };
   const base = { ...contextOf('queue', clerk), keys, signal };
   const listener = { onChange() {}, spawn() {} };
+  const { id: lease } = await clerk.lease({ ttlMs: 60_000 });
   const context: WorkerContext = {
     ...base,
     handler() {},
     settings: new WorkerSettings(base, { changes: {}, isStored: true }, listener),
     options,
-    worker: 'w',
+    lease,
+    worker: workerNameOf(lease),
   };
   const keysIn = async (prefix: string): Promise<string[]> =>
     (await clerk.range({ prefix })).entries.map(({ key }) => key);
@@ -67,11 +71,10 @@ export async function queueScene(clerk: Clerk) {
     touch: (key: string): Promise<unknown> => clerk.append(key, ''),
     /** Takes the first ready job for the worker. */
     async take(): Promise<Located> {
-      const move = { move: { prefix: keys.ready }, to: keys.takenBy('w'), limit: 1 };
-      const [moved] = (await clerk.txn({ success: [move] })).results;
-      const [entry] = moved?.type === 'move' ? moved.entries : [];
-      if (entry === undefined) throw new Error('no job is ready');
-      return { entry, job: jobOf(keys, entry) };
+      const success = [movesOn(keys, [{ ...MOVES.take, lease, slots: 1 }])];
+      const [record] = resultsOf(await clerk.txn({ success }))[0]?.jobs ?? [];
+      if (record === undefined) throw new Error('no job is ready');
+      return locate(keys, record);
     },
   };
 }

@@ -27,7 +27,13 @@ export function queueText(
   const steps = part.type === 'txn' ? part.success : [part];
   const queueOf = (step: (typeof steps)[number]): WatchedQueue | undefined => {
     const key =
-      'key' in step ? step.key : 'range' in step ? step.range.from : 'root' in step ? step.root : [];
+      'key' in step
+        ? step.key
+        : 'range' in step
+          ? step.range.from
+          : 'root' in step
+            ? step.root
+            : [];
     return [...queues].find(([root]) => Buffer.from(key).includes(root))?.[1];
   };
   const queue = steps.map(queueOf).find(Boolean);
