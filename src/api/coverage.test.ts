@@ -47,6 +47,7 @@ import {
   SNAPSHOT_REQUEST,
 } from './index.ts';
 import { KEY_HISTORY, KEY_HISTORY_REQUEST } from './key-history.ts';
+import { CARRIED_CHUNK, CARRIED_REQUEST } from './queues/carried.ts';
 import { REVISION_TIMES } from './revision-times.ts';
 import { messageType, schema } from './testing/schema.ts';
 
@@ -79,6 +80,8 @@ const RECODE: Readonly<Record<string, (bytes: Uint8Array) => Uint8Array>> = {
   UserLimitsResult: (bytes) => encodeUserLimits(decodeUserLimits(bytes)),
   ChangeQuotaRequest: (bytes) => encodeQuotaChange(decodeQuotaChange(bytes)),
   ChangeQuotaResult: (bytes) => bytes,
+  CarriedJobsRequest: (bytes) => CARRIED_REQUEST.encode(CARRIED_REQUEST.decode(bytes)),
+  CarriedJobsChunk: (bytes) => CARRIED_CHUNK.encode(CARRIED_CHUNK.decode(bytes)),
   KeyHistoryRequest: (bytes) => KEY_HISTORY_REQUEST.encode(KEY_HISTORY_REQUEST.decode(bytes)),
   KeyHistoryResult: (bytes) => KEY_HISTORY.encode(KEY_HISTORY.decode(bytes)),
   RevisionTimesRequest: (bytes) => bytes,

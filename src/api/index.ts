@@ -129,6 +129,7 @@ export {
   stepsOf,
   within,
 } from './operations.ts';
+export * from './queues/carried.ts';
 export { MOVES, READ_JOBS } from './queues/defaults.ts';
 export { heldTakeOf } from './queues/held-take.ts';
 export {

@@ -1,5 +1,6 @@
 /** Parts that only other folders of this package use. They are not public. */
 export { fetchEntries, sendReceipt } from './admin/backup.ts';
+export { fetchCarriedJobs } from './admin/carried-jobs.ts';
 export { MembersChangingError } from './admin/members.ts';
 export { expected, expectFunction, expectObject, noEffect } from './arguments.ts';
 export { beforeCommit, INTERNALS, internalsOf, internalsOfGiven } from './atomically.ts';

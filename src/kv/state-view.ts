@@ -1,6 +1,7 @@
 import {
   type Alarm,
   type AuthState,
+  type CarriedKey,
   decodeAlarms,
   decodeReceipt,
   type KeyRange,
@@ -23,6 +24,7 @@ import { deletionsSince } from './deletions.ts';
 import { readLease } from './leases.ts';
 import { changeAt, keysPassedAt, type PassedKey, valueAt } from './mvcc-past.ts';
 import { readCounters } from './position.ts';
+import { carriedKeys, hasQueueIn } from './queues/carry.ts';
 import { bytesOfDeleted } from './queues/deleted.ts';
 import type { FoundKey } from './range.ts';
 import {
@@ -168,6 +170,16 @@ export class StateView {
   changeBefore(id: ChangeId): ChangeId | null {
     const before: KeyState = changeAt(this.#rows, id).before;
     return before.type === 'absent' ? null : before.by;
+  }
+
+  hasQueueIn(prefix: Uint8Array): boolean {
+    return hasQueueIn(this.#rows, prefix);
+  }
+
+  /** The keys that carry the jobs below a prefix, in batches. Use it only on a view. */
+  carriedKeys(prefix: Uint8Array): Generator<CarriedKey[]> {
+    const { revision, logTimeMs } = readCounters(this.#rows.get('counters', COUNTERS_KEY));
+    return carriedKeys({ rows: this.#rows, revision, logTimeMs }, prefix);
   }
 
   /** Manually raised alarms. */

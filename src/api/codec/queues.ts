@@ -56,6 +56,7 @@ const RESTORE = {
   hasSteps: flag(20),
   doneKeepMs: uint(21),
   holdsKey: flag(22),
+  takes: uint(23),
 };
 
 const REQUEUE = {

@@ -67,6 +67,7 @@ export const MOVES: { readonly [Type in JobMove['type']]: Extract<JobMove, { typ
     hasSteps: false,
     doneKeepMs: 0,
     holdsKey: false,
+    takes: 0,
   },
 };
 

@@ -88,6 +88,8 @@ export interface RestoreJob extends JobFields {
   readonly losses: number;
   /** Its stored events that count towards its limit. */
   readonly events: number;
+  /** Its takes so far. It gets at least 1 with `hasBegun` or `hasSteps`. */
+  readonly takes: number;
   /** It may have steps or events. */
   readonly hasSteps: boolean;
   /** The log time for which a done job stays. */

@@ -83,7 +83,7 @@ function validateMove(move: JobMove): Refusal | null {
         times(move.dueMs, move.addedMs, move.delayMsMax ?? 0)
       );
     case 'restore':
-      if (Math.max(move.losses, move.events) > COUNT_MAX) return BIG_COUNT;
+      if (Math.max(move.losses, move.events, move.takes) > COUNT_MAX) return BIG_COUNT;
       return (
         names(move.key, move.group, move.deduplication) ??
         times(move.dueMs, move.addedMs, move.doneKeepMs)

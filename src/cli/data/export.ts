@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander';
-import type { Clerk } from '../../client/index.ts';
-import { clerkStore, whileHeld } from '../../undo/index.ts';
+import type { Clerk, Entry } from '../../client/index.ts';
+import { clerkStore, recipeOf, whileHeld } from '../../undo/index.ts';
 import { showProgress } from '../admin/snapshot-progress.ts';
 import { openTarget, type Target } from '../admin/snapshot-target.ts';
 import { argumentBytes } from '../bytes-input.ts';
@@ -15,13 +15,14 @@ import {
 } from '../formats/index.ts';
 import { FORMAT_LIMITS } from '../formats/limits.ts';
 import type { Host } from '../host.ts';
+import { ExportedJobs } from './export-jobs.ts';
 import { type Extent, scanExtent } from './export-scan.ts';
 import { isHeld } from './held-keys.ts';
 import { type PastFlags, pastRevision, withPast } from './past.ts';
 import { briefKey, counted, safeJson } from './shown.ts';
 
 const EXAMPLES = `
-jsonl holds any bytes, and the time that each key has left. Locks are left out.
+jsonl holds any bytes, jobs, and the time that each key has left. Locks are left out.
 json, yaml and env hold text, and name the keys without the prefix.
 
 Examples:
@@ -37,6 +38,7 @@ const KNOWN_LEASES_MAX = 10_000;
 interface ExportFlags extends PastFlags {
   readonly format?: FormatName;
   readonly withoutTtl?: true;
+  readonly withoutQueues?: true;
   readonly force?: true;
 }
 
@@ -44,6 +46,8 @@ interface Job {
   readonly clerk: Clerk;
   readonly calls: CallOptions;
   readonly extent: Extent;
+  /** Null leaves out the queues. */
+  readonly jobs: ExportedJobs | null;
   readonly format: FormatName;
   readonly withTtl: boolean;
   readonly warn: (said: string) => void;
@@ -60,6 +64,7 @@ export function makeCommand(host: Host): Command {
     .addOption(
       new Option('--with-ttl', 'keep the keys that expire; the default').conflicts('withoutTtl'),
     )
+    .option('--without-queues', 'leave out the jobs and all other keys of queues')
     .option('--force', 'replace the file if it exists')
     .addHelpText('after', EXAMPLES)
     .action((prefix: string, file: string | undefined, flags: ExportFlags) =>
@@ -80,11 +85,14 @@ async function exportTo(given: string, file: string, flags: ExportFlags, host: H
   const target = isOutput ? standardOutput(host) : await openTarget(file, opening);
   const { revision, keys, skipped, bytes } = await read(flags, host, (clerk, calls) =>
     whileHeld(clerkStore(clerk, calls), past, async () => {
-      const at = past === null ? calls : { ...calls, revision: past };
+      await using jobs = flags.withoutQueues ? null : new ExportedJobs();
+      if (past === null) await jobs?.fetch(prefix, flags, host);
+      const fixed = past ?? jobs?.revision ?? null;
+      const at = fixed === null ? calls : { ...calls, revision: fixed };
       const found = await clerk.range({ prefix }, { ...at, countOnly: true });
-      const extent = { prefix, revision: past ?? found.revision, count: found.count };
+      const extent = { prefix, revision: fixed ?? found.revision, count: found.count };
       const warn = (said: string): void => host.err(`note: ${said}`);
-      const written = await write({ clerk, calls, extent, format, withTtl, target, warn });
+      const written = await write({ clerk, calls, extent, jobs, format, withTtl, target, warn });
       await target.finish();
       return { ...extent, ...written };
     }),
@@ -125,7 +133,7 @@ function standardOutput(host: Host): Omit<Target, 'leftover'> {
 }
 
 async function write(job: Job): Promise<Record<'keys' | 'skipped' | 'bytes', number>> {
-  const { clerk, calls, extent, target } = job;
+  const { clerk, calls, extent, jobs, target } = job;
   const writer = FORMATS[job.format].writer({ ...extent, warn: job.warn });
   const progress = target.isStandardOutput ? null : showProgress('exporting');
   const ttlOf = leaseTimes(job);
@@ -139,8 +147,10 @@ async function write(job: Job): Promise<Record<'keys' | 'skipped' | 'bytes', num
     progress?.update(done.bytes, (done.bytes * extent.count) / (done.keys + done.skipped || 1));
   };
   try {
-    for await (const entry of scanExtent(clerk, extent, calls)) {
+    const entries = scanExtent(clerk, extent, calls);
+    for await (const entry of jobs?.among(entries) ?? entries) {
       const { key, value, lease } = entry;
+      if (jobs === null && isOfQueue(entry)) continue;
       // The copy of a lock would have no holder, and block everybody until it expires.
       const ttlMs = lease === undefined || isHeld(entry) ? null : await ttlOf(lease);
       if (lease !== undefined && ttlMs === null) {
@@ -161,6 +171,10 @@ async function write(job: Job): Promise<Record<'keys' | 'skipped' | 'bytes', num
   } finally {
     progress?.stop();
   }
+}
+
+function isOfQueue(entry: Entry<'bytes'>): boolean {
+  return 'root' in (recipeOf(entry) ?? {});
 }
 
 /** Finds the milliseconds that a lease has left. Null leaves its keys out. */

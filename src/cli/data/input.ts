@@ -57,13 +57,23 @@ async function openFile(path: string, { stdin, signal }: Host): Promise<FileHand
   return await copyOf(new Socket({ fd, readable: true, writable: false }), signal);
 }
 
-/** The copy has no name, so even a killed process leaves no data behind. */
-async function copyOf(stream: Readable, signal: AbortSignal): Promise<FileHandle> {
+/** A temporary file without a name, so that even a killed process leaves no data behind. */
+export async function openNameless(): Promise<FileHandle> {
   // It gets no folder of its own, because Windows may keep the name of an open file.
-  const path = join(tmpdir(), `quorate-import-${randomUUID()}`);
+  const path = join(tmpdir(), `quorate-copy-${randomUUID()}`);
   const file = await open(path, 'wx+', 0o600);
   try {
     await unlink(path);
+    return file;
+  } catch (error) {
+    await file.close();
+    throw error;
+  }
+}
+
+async function copyOf(stream: Readable, signal: AbortSignal): Promise<FileHandle> {
+  const file = await openNameless();
+  try {
     for await (const chunk of addAbortSignal(signal, stream)) await file.writeFile(chunk);
     return file;
   } catch (cause) {

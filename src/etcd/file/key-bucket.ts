@@ -1,4 +1,5 @@
 import { KEY_VALUE } from '../../api/etcd/common.ts';
+import type { CarriedKey } from '../../api/index.ts';
 import { assert, ByteWriter, EMPTY_BYTES } from '../../lib/index.ts';
 import type { Change, ChangeId, HistoryEntry, HistorySpan, StateRows } from './state-rows.ts';
 
@@ -64,6 +65,28 @@ export function* largeRowBatches({
   }
   row.raw(KEY_VALUE.encode({ lease: after.lease ?? 0n }));
   yield [{ key: bucketKey(id, false), value: row.view() }];
+}
+
+/** The rows of a revision that adds the carried keys, and deletes those without a value. */
+export function* carriedBatches(
+  rows: Pick<StateRows, 'lastChangeOf' | 'changeOf'>,
+  batches: Iterable<readonly CarriedKey[]>,
+  revision: number,
+): Generator<Pick<BucketRow, 'key' | 'value'>[]> {
+  let sub = 0;
+  const exists = (key: Uint8Array): boolean => {
+    const id = rows.lastChangeOf(key);
+    return id !== null && (rows.changeOf(id)?.after ?? null) !== null;
+  };
+  for (const batch of batches) {
+    yield batch.flatMap(({ key, value }) => {
+      if (value.length === 0 && !exists(key)) return [];
+      const id = { revision, sub: sub++ };
+      const after =
+        value.length === 0 ? null : { createRevision: revision, version: 1, lease: null, value };
+      return { key: bucketKey(id, after === null), value: bucketValue(id, { key, after }) };
+    });
+  }
 }
 
 const VALUE_TAG = 0x2a;

@@ -1,6 +1,6 @@
 import { ALARM_MEMBER, alarmMemberOf } from '../../api/etcd/cluster.ts';
 import { KEY_VALUE } from '../../api/etcd/common.ts';
-import type { Alarm, ClusterMember } from '../../api/index.ts';
+import type { Alarm, CarriedKey, ClusterMember } from '../../api/index.ts';
 import {
   bytesKey,
   compareBytes,
@@ -12,7 +12,7 @@ import {
   utf8Bytes,
 } from '../../lib/index.ts';
 import { authRows, roleBatches, userBatches } from './auth-buckets.ts';
-import { bucketRows, largeRowBatches } from './key-bucket.ts';
+import { bucketRows, carriedBatches, largeRowBatches } from './key-bucket.ts';
 import type { Change, ChangeId, HistoryEntry, HistorySpan, StateRows } from './state-rows.ts';
 
 /*
@@ -48,6 +48,8 @@ export interface DatabaseState {
   /** The last log index included in the state. */
   readonly index: number;
   readonly members: readonly ClusterMember[];
+  /** The keys that carry the jobs of queues. The file has them as one more revision. */
+  readonly carried?: Iterable<readonly CarriedKey[]>;
 }
 
 /** History rows scanned per batch. */
@@ -69,7 +71,7 @@ export function databaseBuckets(state: DatabaseState): readonly DatabaseBucket[]
     ['authRoles', roleBatches(rows)],
     ['authUsers', userBatches(rows)],
     ['cluster', [[row('clusterVersion', utf8Bytes(CLUSTER_VERSION))]]],
-    ['key', keyBatches(rows, span)],
+    ['key', keyBatches(state, span)],
     ['lease', leaseBatches(rows)],
     ['members', [members.map(memberRow).sort(byKey)]],
     ['members_removed', []],
@@ -79,7 +81,8 @@ export function databaseBuckets(state: DatabaseState): readonly DatabaseBucket[]
 }
 
 /** Skipped rows also count towards the size of a batch. */
-function* keyBatches(rows: StateRows, span: HistorySpan): Generator<readonly DatabaseRow[]> {
+function* keyBatches(state: DatabaseState, span: HistorySpan): Generator<readonly DatabaseRow[]> {
+  const { rows, carried = [] } = state;
   let next: ChangeId | null = { revision: 0, sub: 0 };
   while (next !== null) {
     const from: ChangeId = next;
@@ -105,6 +108,7 @@ function* keyBatches(rows: StateRows, span: HistorySpan): Generator<readonly Dat
     yield [...bucketRows(page, span, from)];
     for (const entry of large) yield* largeRowBatches(entry);
   }
+  yield* carriedBatches(rows, carried, span.revision + 1);
 }
 
 function* leaseBatches(rows: StateRows): Generator<readonly DatabaseRow[]> {

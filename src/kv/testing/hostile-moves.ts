@@ -73,6 +73,7 @@ export class HostileMoves {
           ...{ ...fields, type: 'restore', state: this.#pick(RESTORED_STATES) },
           ...{ status: this.#name(), awaits: [this.#name()], doneKeepMs: this.#time() },
           ...{ hasBegun: this.#flag(), hasSteps: this.#flag(), holdsKey: replaces },
+          takes: replaces ? 2 : 0,
           ...{ losses: this.#prng.below(3), events: this.#prng.below(3) },
         };
       },

@@ -3,6 +3,7 @@ import {
   decodeAnswer,
   KEY_HISTORY,
   KEY_HISTORY_REQUEST,
+  type KeyRange,
   type KeyVersion,
   type Query,
   singleKey,
@@ -19,7 +20,7 @@ const PAGE_VERSIONS_MAX = 256;
 export const HISTORY = unaryHandler(KEY_HISTORY_REQUEST, async (scope: EtcdScope, request) => {
   const { member } = scope;
   const { key, from } = request;
-  await confirmRead(member, key);
+  await confirmRead(member, singleKey(key));
   const rows = member.rows();
   if (!(rows instanceof StateView)) throw errorOf({ code: 'STOPPING', message: '' });
   const { compactRevision } = member.feed;
@@ -42,12 +43,12 @@ export const HISTORY = unaryHandler(KEY_HISTORY_REQUEST, async (scope: EtcdScope
   return KEY_HISTORY.encode({ versions, next, compactRevision });
 });
 
-/** An ordinary read of the key checks the caller's rights, and that this member is up to date. */
-async function confirmRead(member: EtcdMember, key: Uint8Array): Promise<void> {
-  const range = singleKey(key);
+/** An ordinary read checks the caller's rights, and that this member is up to date. */
+export async function confirmRead(member: EtcdMember, range: KeyRange): Promise<void> {
   const query: Query = {
     serializable: false,
-    query: { type: 'range', range, limit: null, revision: null, keysOnly: true, countOnly: true },
+    page: true,
+    query: { type: 'range', range, limit: 1, revision: null, keysOnly: true, countOnly: false },
   };
   const refusal = validateQuery(query);
   if (refusal !== null) throw errorOf(refusal);

@@ -21,6 +21,7 @@ import { PAGE } from '../dashboard/handlers.ts';
 import { DASHBOARD_LIMITS } from '../dashboard/limits.ts';
 import { TIMES } from '../times/open.ts';
 import { BACKUP_RECEIPT, ENTRIES } from './backup-service.ts';
+import { CARRIED_JOBS } from './carried-service.ts';
 import { CLERK, malformed } from './clerk-service.ts';
 import { HISTORY } from './history-service.ts';
 import { CALL_LIMITS } from './limits.ts';
@@ -277,6 +278,7 @@ const QUORATE = [
   ...service('quorate.v1.Maintenance', OURS, {
     Members: row(MEMBERS.Members, { ...STATUS, isLocal: () => true }),
     KeyHistory: row(HISTORY, { ...READS, target: target.key }),
+    CarriedJobs: row(CARRIED_JOBS, { ...READS, target: ({ prefix: key }) => target.key({ key }) }),
     RevisionTimes: row(TIMES, STATUS),
     ChangeMembers: row(MEMBERS.ChangeMembers, { ...ADMIN, target: target.memberChange }),
     MoveLeader: row(MEMBERS.MoveLeader, { ...ADMIN, target: (ID) => target.id({ ID }) }),

@@ -25,7 +25,7 @@ const FOR_USERS: Readonly<Record<string, string>> = {
   'v3lockpb.Lock': 'Lock Unlock',
   'v3electionpb.Election': 'Campaign Proclaim Leader Observe Resign',
   'quorate.v1.Clerk': 'Execute OpenSession CloseSession Resolve Status',
-  'quorate.v1.Maintenance': 'Members KeyHistory RevisionTimes UserLimits',
+  'quorate.v1.Maintenance': 'Members KeyHistory CarriedJobs RevisionTimes UserLimits',
   dashboard:
     'Follow Folders Keys Count Deletions History Value Put Append Delete PlanUndo Undo ' +
     'Queues Jobs Job Failures PlanRetry ChangeJob ChangeQueue',

@@ -27,6 +27,7 @@ import type { Member } from '../member/member.ts';
 import { type DenialOf, Stager } from '../member/stager.ts';
 import type { TimesScope } from '../times/open.ts';
 import type { BackupScope } from './backup-service.ts';
+import type { CarriedScope } from './carried-service.ts';
 import type { ClerkScope } from './clerk-service.ts';
 import {
   containedClock,
@@ -48,6 +49,7 @@ export type Scope = EtcdScope &
   LimitsScope &
   SnapshotScope &
   BackupScope &
+  CarriedScope &
   PageScope &
   TimesScope;
 
@@ -77,7 +79,7 @@ export function openScopes(parts: ScopeParts): (caller: Caller | null) => Scope 
     feed: containedFeed(member.state.feed, onDefect),
   });
   const { hub } = member;
-  const files = { sending: 0 };
+  const [files, copies] = [{ sending: 0 }, { sending: 0 }];
   const etcdScopeOf = etcdScopes({
     ...parts,
     files,
@@ -108,6 +110,7 @@ export function openScopes(parts: ScopeParts): (caller: Caller | null) => Scope 
     return {
       ...etcdScopeOf(memberOf(etcd, caller, { ...parts, sampled: wrapped })),
       ...shared,
+      copies,
       times: parts.times,
       service: containedService(service, onDefect),
       streamed(call, fail) {

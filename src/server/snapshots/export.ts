@@ -3,7 +3,7 @@ import { type BoltBucketRows, writeBolt } from '../../bbolt/index.ts';
 import { type DatabaseFile, type DatabaseRow, databaseBuckets } from '../../etcd/file/index.ts';
 import { type Disk, openScratchFile, type Pace, type ScratchFile } from '../../io/index.ts';
 import { positionOf, StateView } from '../../kv/index.ts';
-import { asStep } from '../../lib/index.ts';
+import { asStep, EMPTY_BYTES } from '../../lib/index.ts';
 import type { EngineView } from '../../store/index.ts';
 
 /** The content and location of an export in etcd's format. */
@@ -57,8 +57,10 @@ export async function openNameless({
 }
 
 function bucketsOf({ view, members, pacer, signal }: DatabaseParts): BoltBucketRows[] {
+  const rows = new StateView(view);
   const buckets = databaseBuckets({
-    rows: new StateView(view),
+    rows,
+    carried: rows.carriedKeys(EMPTY_BYTES),
     index: positionOf((table, key) => view.get(table, key)).index,
     members,
   });

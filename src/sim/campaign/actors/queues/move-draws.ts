@@ -115,6 +115,7 @@ export class MoveDraws {
         ...{ ...fields, type: 'restore', state: stream.pick(RESTORED_STATES) },
         ...{ status: this.#text(), awaits: [bytesOf('e')], doneKeepMs: this.#duration() },
         ...{ hasBegun: stream.chance(0.5), hasSteps: stream.chance(0.5), holdsKey: replaces },
+        takes: replaces ? 2 : 0,
         ...{ losses: stream.below(2), events: stream.below(3) },
       };
     },

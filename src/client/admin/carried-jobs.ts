@@ -1,0 +1,47 @@
+import { CARRIED_REQUEST, KvError } from '../../api/index.ts';
+import { systemClock } from '../../io/index.ts';
+import { Exchange, type Wait } from '../connection/exchange.ts';
+import { UNIMPLEMENTED } from '../connection/grpc-status.ts';
+import { reachOf, type UnaryOptions } from '../connection/unary.ts';
+import { CLERK_LIMITS } from '../limits.ts';
+
+/**
+ * Streams the jobs below a prefix at one revision, as encoded `CarriedJobsChunk` messages. There is
+ * none if the prefix has no queue. Read them quickly, because the member holds its state meanwhile.
+ * @throws KvError as `fetchSnapshot`.
+ */
+export async function* fetchCarriedJobs(
+  options: UnaryOptions,
+  prefix: Uint8Array,
+): AsyncGenerator<Uint8Array> {
+  const { endpoints, timeoutMs, io } = reachOf(options, systemClock);
+  const request = {
+    path: '/quorate.v1.Maintenance/CarriedJobs',
+    message: CARRIED_REQUEST.encode({ prefix }),
+    windowBytes: CLERK_LIMITS.snapshotWindowBytes,
+  };
+  const wait: Wait = {
+    signal: options.signal,
+    cancelled: ['CANCELLED_NOT_APPLIED', 'the export was cancelled'],
+    allowedMs: () => timeoutMs,
+    silentCode: () => 'DEADLINE_NOT_APPLIED',
+  };
+  for (const endpoint of endpoints) {
+    const exchange = new Exchange(endpoint, io, request, wait);
+    let mayAskAnother = endpoint !== endpoints.at(-1);
+    try {
+      for (let chunk = await exchange.next(); chunk !== null; chunk = await exchange.next()) {
+        mayAskAnother = false;
+        yield chunk;
+      }
+      return;
+    } catch (error) {
+      // No queue has rows while a member of an earlier release runs.
+      if (exchange.status?.code === UNIMPLEMENTED) return;
+      const isFailure = error instanceof KvError && error.code !== 'CANCELLED_NOT_APPLIED';
+      if (!isFailure || !mayAskAnother) throw error;
+    } finally {
+      exchange.call.close();
+    }
+  }
+}
