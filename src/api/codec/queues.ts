@@ -138,6 +138,7 @@ export const JOBS: Codec<JobsStep> = tagged('jobs', {
 export const JOBS_RESULT: Codec<JobsResult> = tagged('jobs', {
   revision: uint(1),
   results: list(inner(2, MOVE_RESULT)),
+  logMs: uint(3),
 });
 
 export const READ_JOBS: Codec<ReadJobs> = tagged('readJobs', {

@@ -17,6 +17,8 @@ export interface JobsResult {
   readonly type: 'jobs';
   /** The revision before this step's changes, which the transaction makes at its end. */
   readonly revision: number;
+  /** The log time of the command. It tells a worker how old an offer can be. */
+  readonly logMs: number;
   /** One for each move. */
   readonly results: readonly JobMoveResult[];
 }

@@ -67,7 +67,12 @@ const result = fc.record({
 });
 
 export const arbQueueResult: fc.Arbitrary<TxnOperationResult> = fc.oneof(
-  fc.record({ type: fc.constant('jobs' as const), revision: uint, results: few(result) }),
+  fc.record({
+    type: fc.constant('jobs' as const),
+    revision: uint,
+    logMs: uint,
+    results: few(result),
+  }),
   fc.record({
     ...{ type: fc.constant('readJobs' as const), revision: uint, jobs, next: bytes },
     ...{ counts: few(uint), isPaused: fc.boolean() },

@@ -67,7 +67,12 @@ export class OpenQueues {
       if (queue.journalBytes > JOB_LIMITS.journalBytesMax) throw tooMuch();
       return result;
     });
-    return { type: 'jobs', revision: this.#mvcc.visibleRevision, results };
+    return {
+      type: 'jobs',
+      revision: this.#mvcc.visibleRevision,
+      logMs: this.#context.nowMs,
+      results,
+    };
   }
 
   read(step: ReadJobs): ReadJobsResult {

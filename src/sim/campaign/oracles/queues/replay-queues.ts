@@ -119,7 +119,12 @@ export class ReplayQueues {
       if (move.type === 'add' && move.isStrict && outcome === 'otherGroup') this.#isRefused = true;
       return { outcome, id: bytesOf(id), waitMs, jobs: jobs.map(withSteps) };
     });
-    return { type: 'jobs', revision: this.#parts.keys.visibleRevision, results };
+    return {
+      type: 'jobs',
+      revision: this.#parts.keys.visibleRevision,
+      logMs: this.#parts.logMs(),
+      results,
+    };
   }
 
   read(step: ReadJobs): ReadJobsResult {
