@@ -437,6 +437,11 @@ test('failed jobs and jobs without a worker are a notice', () => {
   expect(notice(present('a', { metrics }), b, c).text).toContain('2 failed jobs, and 3 without');
 });
 
+test('a queue that is not converted is a notice', () => {
+  const metrics = 'quorate_queue_unconverted 2\n';
+  expect(notice(present('a', { metrics }), b, c).text).toContain('2 queues are not converted');
+});
+
 test('live data above half of the quota are a notice, because job ids are kept shorter', () => {
   const withLive = (share: number) =>
     present('a', {

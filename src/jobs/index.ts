@@ -68,7 +68,7 @@ export {
   watchJobs,
 } from './follow.ts';
 export { type JobStatus, Keys } from './format/index.ts';
-export { explainUnconverted, isUnconverted } from './migration/index.ts';
+export { convertQueue, explainUnconverted, isUnconverted, passesFor } from './migration/index.ts';
 export {
   type JobId,
   type JobTypes,

@@ -19,7 +19,7 @@ test('the trend covers the last five minutes, and no line crosses a gap', () => 
 });
 
 test('the top line has no caveat only if all queues were seen, and none is blocked', () => {
-  const value: Queues = { rows: [], hasMore: false };
+  const value: Queues = { rows: [], unconverted: [], hasMore: false };
   expect(verdictOf({ value }, true)).toEqual({ warnings: [], caveat: null });
   expect(verdictOf({ value }, false).caveat).toContain('that you may read');
   expect(verdictOf({ value: { ...value, hasMore: true } }, true).caveat).toContain('Not all');
@@ -47,6 +47,9 @@ test.each([
 
 test('a long wait for a missing handler brings no advice to add workers', () => {
   const row = { troubles: ['slow'], blockage: null, ready: 0, missingHandler: 'crop' };
-  const { warnings } = verdictOf({ value: { rows: [Object(row)], hasMore: false } }, true);
+  const { warnings } = verdictOf(
+    { value: { rows: [Object(row)], unconverted: [], hasMore: false } },
+    true,
+  );
   expect(warnings.map(({ next }) => next)).toEqual(['Deploy its handler, or cancel it.']);
 });

@@ -2,6 +2,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { slow } from '../../io/testing/tiers.ts';
 import { failAfterCheckpoint, failJobs, runOrder } from '../../jobs/testing/failed-jobs.ts';
 import {
+  addOldJob,
   beginImport,
   failEdits,
   hangFirstJob,
@@ -30,6 +31,18 @@ slow('list counts each queue, and passes over other keys below queue/', async ()
   ]);
   const { out } = await quorate('queue list mail --namespace shop/ -w json');
   expect(JSON.parse(out)).toMatchObject({ queues: [{ name: 'mail', ready: 0, delayed: 1 }] });
+});
+
+slow('a queue of 0.9.0 is named, and is neither shown as empty nor converted', async () => {
+  const { clerk, quorate } = await openCluster();
+  await addOldJob(clerk, 'old');
+  const err = expect.stringMatching(/"old": it is not converted .* start a worker/);
+  const out = expect.stringMatching(/\nold( +-)+ +not converted\n$/);
+  expect(await quorate('queue list')).toEqual({ code: 0, out, err });
+  expect(JSON.parse((await quorate('queue list -w json')).out).unconverted).toEqual(['old']);
+  for (const command of ['jobs old ready', 'show old a', 'pause old', 'clear old --yes'])
+    expect(await quorate(`queue ${command}`)).toMatchObject({ out: '', err });
+  expect((await clerk.range({ prefix: 'queue/' })).count).toBe(1);
 });
 
 slow('failed jobs are listed, retried and discarded, also more than a page', async () => {

@@ -48,7 +48,7 @@ test('jobs of one priority keep their age, and null removes a priority', () =>
 test.each(['an event', 'a sleep', 'a child', 'a retry'])(
   'a begun job keeps its steps, its key and the new priority across %s',
   (way) =>
-    withQueue(async ({ clerk, jobs, work, end }) => {
+    withQueue(async ({ jobs, work, end }) => {
       await jobs.add(null, { id: 'a', attempts: 1 });
       const [keys, stepKeys] = [new Set<string>(), [] as string[]];
       const handler = workflow(async ({ id, key, run: count }, run) => {
@@ -60,8 +60,7 @@ test.each(['an event', 'a sleep', 'a child', 'a retry'])(
         if (way === 'a sleep') await run.sleep('rest', 2_000);
         if (way === 'a child') await run.child('part', null, { delayMs: 2_000, priority: 1 });
         if (way === 'a retry' && count === 2) down();
-        const [taken] = (await clerk.range({ prefix: 'queue/q/taken/' })).entries;
-        return taken?.key.includes('/+0000002-');
+        return (await jobs.inspect('a'))?.priority === 2;
       });
       work(handler, { onError() {} });
       await sleep(1_500);
@@ -83,7 +82,7 @@ test('a delayed job keeps its time, and then passes the backlog', () =>
     expect(await sleep(1_000).then(() => readyIn(jobs))).toBe('abc');
   }));
 
-test.each(['cancel', 'reschedule'])('%s of such a job frees its lane', (call) =>
+test.each(['cancel', 'reschedule'])('%s of such a job frees its place in the group', (call) =>
   withQueue(async ({ jobs }) => {
     await addAll(jobs, 'ab', LANE);
     await jobs.changePriority('a', 1);

@@ -1,21 +1,17 @@
+import { setTimeout as wait } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { useStore } from '../../../test/recipes/store.ts';
+import { MOVES } from '../../api/index.ts';
 import { slow } from '../../io/testing/tiers.ts';
 import { type Queue, queue } from '../../recipes/index.ts';
 import { retryAllJobs } from '../actions/actions.ts';
-import {
-  encode,
-  Keys,
-  NEVER_MS,
-  orderOf,
-  pendingStatus,
-  STORED_NAMES_MAX,
-} from '../format/index.ts';
-import { SAMPLE_SIZE } from '../records/lookup.ts';
-import { hangFirstJob, shipOrder, workUntil } from '../testing/troubled-jobs.ts';
+import { bytesOf, encode, Keys, NEVER_MS } from '../format/index.ts';
+import { SAMPLE_SIZE } from '../records/access.ts';
+import { fenced, giveBack, movesOn, requeue } from '../records/writes.ts';
+import { hangFirstJob, shipOrder, takeFirstJob, workUntil } from '../testing/troubled-jobs.ts';
 import { forecastRetry, groupFailures, patternOf, withError } from './failures.ts';
 import { listJobs } from './listing.ts';
-import { countDone, reportOn } from './report.ts';
+import { reportOn } from './report.ts';
 
 const MINUTE_MS = 60_000;
 const newClerk = useStore();
@@ -27,11 +23,10 @@ function scene() {
   /** Stores a suspended job that no worker remembers. */
   const suspend = async (id: string, waitsFor: string[], rows: Record<string, object> = {}) => {
     await jobs.add(null, { id });
-    const [{ key = '', value = '' } = {}] = (await clerk.range({ prefix: keys.ready })).entries;
-    const [order, job] = [orderOf(key), { ...JSON.parse(value), dueMs: NEVER_MS, waitsFor }];
-    await clerk.delete(key);
-    await clerk.put(keys.dueAt(NEVER_MS) + order, encode(job));
-    await clerk.put(keys.id(id), pendingStatus(job, order));
+    const taken = await takeFirstJob(clerk, 'q');
+    const [{ order }, job] = [taken, { ...taken.job, dueMs: NEVER_MS, waitsFor }];
+    const waits = { dueMs: NEVER_MS, awaits: waitsFor.map(bytesOf) };
+    await clerk.txn(fenced(taken, requeue({ ...taken, job }, waits)));
     for (const [rest, row] of Object.entries(rows))
       await clerk.put(keys.checkpointsOf(id, null) + order + rest, encode({ atMs: 1, ...row }));
   };
@@ -44,8 +39,10 @@ slow('a job waits for a worker once an event that it awaits has come, and not be
   await jobs.add(null, { id: 'asleep', delayMs: 60 * MINUTE_MS });
   for (const id of ['a', 'asleep']) await jobs.send(id, 'other');
   expect(await report()).toMatchObject({ due: 0, unattended: 0, oldestMs: null, troubles: [] });
+  const sentMs = await wait(20).then(Date.now);
   for (const name of ['paid', 'void']) await jobs.send('a', name);
-  expect(await jobs.summary()).toMatchObject({ due: 1, waitingSince: expect.any(Date) });
+  expect((await jobs.summary()).waitingSince?.getTime()).toBeGreaterThanOrEqual(sentMs);
+  expect(await jobs.inspect('a')).toMatchObject({ state: 'ready', waitsFor: [], dueAt: null });
   expect(await report()).toMatchObject({ backlog: 1, unattended: 1, troubles: ['no worker'] });
   expect((await jobs.inspect('a'))?.timeline.slice(0, 2)).toMatchObject([
     { name: 'paid', state: 'unread', isAwaited: true },
@@ -53,15 +50,15 @@ slow('a job waits for a worker once an event that it awaits has come, and not be
   ]);
 });
 
-test('an awaited event counts beyond the stored names, and each overdue job counts', async () => {
-  const { clerk, jobs, suspend, report } = scene();
-  const names = Array.from({ length: STORED_NAMES_MAX }, (_, at) => `e${at}`);
-  await suspend('a', names, { '.waits/last': { dueMs: NEVER_MS } });
-  await jobs.send('a', 'other');
-  expect((await report()).due).toBe(0);
-  await jobs.send('a', 'last');
-  for (const order of '123') await clerk.put(keys.dueAt(1) + order, '');
-  expect(await report()).toMatchObject({ due: 4, unattended: 4 });
+test('the longest wait is found behind many urgent jobs of many priorities', async () => {
+  const { jobs } = scene();
+  await jobs.add(null, { id: 'starved' });
+  await wait(20);
+  const priorityOf = (at: number) => 1 + Math.floor(at / 15);
+  await Promise.all(
+    Array.from({ length: 300 }, (_, at) => jobs.add(0, { priority: priorityOf(at) })),
+  );
+  expect((await jobs.summary()).waitingSince).toEqual((await jobs.inspect('starved'))?.addedAt);
 });
 
 slow('a long run is a blockage only if its group waits, and only while it lasts', async () => {
@@ -70,8 +67,8 @@ slow('a long run is a blockage only if its group waits, and only while it lasts'
   for (const id of 'abc') await jobs.add(null, { id, group: 'g' });
   await hangFirstJob(clerk, 'q', 60 * MINUTE_MS);
   expect(await report()).toMatchObject({ longestRun: { id: 'video' }, blockage: null });
-  const key = await hangFirstJob(clerk, 'q', 20 * MINUTE_MS);
-  const ended = (at: number) => ({ order: `${at}`, revision: 1, sinceMs: at, steps: [] });
+  const taken = await hangFirstJob(clerk, 'q', 20 * MINUTE_MS);
+  const ended = (at: number) => ({ id: `${at}`, revision: 1, sinceMs: at, steps: [] });
   const runs = Array.from({ length: SAMPLE_SIZE }, (_, at) => ended(at));
   await clerk.put(`${keys.longRuns}0`, encode({ runs }));
   expect(await report()).toMatchObject({
@@ -83,7 +80,8 @@ slow('a long run is a blockage only if its group waits, and only while it lasts'
   expect((await jobs.list('running')).jobs).toMatchObject([running, running]);
   expect(await jobs.inspect('a')).toMatchObject(running);
   // The same worker has taken the job again, and its record is not yet rewritten.
-  await clerk.put(key, (await clerk.get(key)) ?? '');
+  const take = { ...MOVES.take, lease: taken.record.lease, slots: 1 };
+  await clerk.txn({ success: [movesOn(keys, [giveBack(taken), take])] });
   expect(await report()).toMatchObject({ blockingRun: null, blockage: null });
   expect(await jobs.inspect('a')).toMatchObject({ runningSince: null, runningSteps: [] });
   await clerk.put(`${keys.longRuns}other`, 'other');
@@ -172,9 +170,9 @@ slow('failed jobs are grouped, filtered and retried by their error', async () =>
   });
   const forecast = await forecastRetry(clerk, keys, { limit: 4, filter: null });
   expect(forecast).toMatchObject({ inDoubt: 3, steps: [{ name: 'ship', jobs: 4, inDoubt: 3 }] });
-  const chosen = withError(clerk, keys, filter);
+  const chosen = withError(clerk, filter);
   expect((await retryAllJobs(chosen, keys, { from: 'ship' })).retried).toBe(3);
   await workUntil(jobs, () => {}, { ready: 0, running: 0 });
   expect(await jobs.failed()).toMatchObject([{ id: 'o1' }]);
-  expect(await countDone(clerk, keys, await jobs.counts(), {})).toBe(3);
+  expect((await reportOn(clerk, keys, {})).done).toBe(3);
 });

@@ -22,6 +22,7 @@ import {
   statusOf,
   workerNameOf,
 } from '../format/index.ts';
+import { upgradedHistory } from '../migration/index.ts';
 import {
   Access,
   type JobState,
@@ -335,7 +336,7 @@ function doneJob({ keys, job, record }: Located): ListedJob {
 function cancelledJob(keys: Keys, mark: Entry): ListedJob | null {
   const history = historyOf(keys, mark);
   if (history === null) return null;
-  const { job, endedMs } = history;
+  const { job, endedMs } = upgradedHistory(history);
   return { ...listedJob(job.id, 'cancelled', job, job), endedAt: new Date(endedMs) };
 }
 

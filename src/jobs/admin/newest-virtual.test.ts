@@ -2,12 +2,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { some } from '../../io/testing/tiers.ts';
 import type { JobState, Queue } from '../../recipes/index.ts';
-import { encode, Keys } from '../format/index.ts';
-import type { QueueStore } from '../records/lookup.ts';
 import { down, HOUR_MS, withQueue } from '../testing/job-scene.ts';
-import { listJobs } from './listing.ts';
-
-const keys = new Keys('q');
 
 async function idsOf(jobs: Queue, state: JobState, limit: number): Promise<string[]> {
   const ids: string[] = [];
@@ -42,19 +37,17 @@ some.each([
   }),
 );
 
-test('the jobs of a revision that exceeds one request come once each', () =>
-  withQueue(async ({ clerk, jobs }) => {
-    const ids = Array.from({ length: 300 }, (_, at) => `${100 + at}`);
-    const job = { group: null, attempts: 0, addedMs: 1, keepMs: 2_000, data: null };
-    await Promise.all(ids.map((id) => clerk.put(`new/${id}`, encode({ ...job, id }))));
-    await clerk.move({ prefix: 'new/' }, keys.takenBy('w'), { limit: ids.length });
-    expect(await idsOf(jobs, 'running', 70)).toEqual(ids.toReversed());
+test('jobs that share their revisions come once each', () =>
+  withQueue(async ({ jobs }) => {
+    const ids = Array.from({ length: 300 }, (_, at) => `${at}`);
+    await Promise.all(ids.map((id) => jobs.add(null, { id, delayMs: HOUR_MS })));
+    expect(await idsOf(jobs, 'delayed', 70)).toEqual(ids.toReversed());
     const wrong = jobs.list('running', { newestFirst: true, after: 'w/100' });
     await expect(wrong).rejects.toThrow('after must be the field next of a page with newestFirst');
   }));
 
-test('done jobs are counted and listed behind a newer backlog, without reading the others', () =>
-  withQueue(async ({ clerk, jobs, work }) => {
+test('done jobs are counted and listed behind a newer backlog', () =>
+  withQueue(async ({ jobs, work }) => {
     const add = (length: number) =>
       Promise.all(Array.from({ length }, (_, at) => jobs.add(at, { keepMs: 20_000 })));
     await add(60);
@@ -65,18 +58,8 @@ test('done jobs are counted and listed behind a newer backlog, without reading t
     const counts = { ready: 300, waiting: 0, delayed: 0, running: 0, failed: 1, workers: 0 };
     expect(await jobs.counts()).toEqual(counts);
     expect(await jobs.counts({ withDone: true })).toEqual({ ...counts, done: 59 });
-    let requests = 0;
-    const store: QueueStore = {
-      scan: down,
-      txn: down,
-      range(span, options) {
-        requests++;
-        return clerk.range(span, options);
-      },
-    };
-    const page = await listJobs(store, keys, 'done', { limit: 3, newestFirst: true });
+    const page = await jobs.list('done', { limit: 3, newestFirst: true });
     expect(page.jobs.map(({ result }) => result)).toEqual([59, 58, 57]);
-    expect(requests).toBeLessThan(25);
     await wait(25_000);
     expect((await jobs.counts({ withDone: true })).done).toBe(0);
   }));

@@ -1,10 +1,10 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { cancelJob, discardAllJobs, discardJob } from '../actions/actions.ts';
+import { cancelJob, discardJob } from '../actions/actions.ts';
 import { cancelWithChildren } from '../actions/children.ts';
-import { clearJobs } from '../actions/clear.ts';
+import { clearJobs, discardAllJobs } from '../actions/clear.ts';
 import { Keys } from '../format/index.ts';
-import type { QueueStore } from '../records/lookup.ts';
+import type { QueueStore } from '../records/access.ts';
 import { down, HOUR_MS, type Scene, withJob } from '../testing/job-scene.ts';
 import { ifStamped, previewRevision, stampJob, unchangedSince } from './previews.ts';
 
@@ -42,7 +42,10 @@ test('a cancel spares a job whose event comes between the check and the commit',
     const store = await preview({
       range: (span, options) => clerk.range(span, options),
       scan: (span, options) => clerk.scan(span, options),
-      txn: (request) => jobs.send('a', 'paid').then(() => clerk.txn(request)),
+      async txn(request) {
+        if (request.compares !== undefined) await jobs.send('a', 'paid');
+        return await clerk.txn(request);
+      },
     });
     await expect(cancelJob(store, keys, 'a', {})).rejects.toThrow('outdated');
   }));

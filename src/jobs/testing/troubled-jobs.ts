@@ -1,25 +1,32 @@
 import { vi } from 'vitest';
+import { MOVES } from '../../api/index.ts';
 import type { Clerk } from '../../client/index.ts';
 import { type JobHandler, type Queue, queue } from '../../recipes/index.ts';
-import { encode, Keys, orderOf } from '../format/index.ts';
+import { encode, Keys, type Located, locate, workerNameOf } from '../format/index.ts';
 import { writeSchedule } from '../producer/schedules.ts';
+import { movesOn, resultsOf } from '../records/writes.ts';
 
-/**
- * Writes the keys of a worker that took the first ready job `ageMs` ago, and hangs in the second
- * attempt of the step `upload`. Returns the job's key.
- */
-export async function hangFirstJob(clerk: Clerk, name: string, ageMs: number): Promise<string> {
+/** Takes the first ready job for a new worker that does nothing. */
+export async function takeFirstJob(clerk: Clerk, name: string): Promise<Located> {
   const keys = new Keys(name);
-  const { entries, count } = await clerk.range({ prefix: keys.ready }, { limit: 1 });
-  const [{ key = '', value = '' } = {}] = entries;
-  const [order, worker] = [orderOf(key), `${count}`.padStart(15, 'a')];
-  const put = keys.takenBy(worker) + order;
-  const { revision } = await clerk.txn({ success: [{ delete: key }, { put, value }] });
-  const sinceMs = Date.now() - ageMs;
-  const steps = [{ name: 'upload', attempt: 2, sinceMs }];
+  const { id: lease } = await clerk.leases.grant({ ttlMs: 3_600_000 });
+  const take = { ...MOVES.take, lease, slots: 1 };
+  const [record] = resultsOf(await clerk.txn({ success: [movesOn(keys, [take])] }))[0]?.jobs ?? [];
+  if (record === undefined) throw new Error('no job is ready');
+  return locate(keys, record);
+}
+
+/** A worker took the first ready job `ageMs` ago, and hangs in attempt 2 of the step `upload`. */
+export async function hangFirstJob(clerk: Clerk, name: string, ageMs: number): Promise<Located> {
+  const taken = await takeFirstJob(clerk, name);
+  const { keys, job, record, revision } = taken;
+  const [worker, sinceMs] = [workerNameOf(record.lease), Date.now() - ageMs];
+  const runs = [
+    { id: job.id, revision, sinceMs, steps: [{ name: 'upload', attempt: 2, sinceMs }] },
+  ];
   await clerk.put(keys.workers + worker, encode({ holder: 'web-1:4711' }));
-  await clerk.put(keys.longRuns + worker, encode({ runs: [{ order, revision, sinceMs, steps }] }));
-  return put;
+  await clerk.put(keys.longRuns + worker, encode({ runs }));
+  return taken;
 }
 
 /** Runs a worker until the queue has these counts. Each job and step has one attempt. */
@@ -86,4 +93,10 @@ export async function beginImport(clerk: Clerk, length: number): Promise<void> {
     Promise.all(Array.from({ length }, (_, at) => child(`photo-${at}`, at, optionsOf(at))));
   await workUntil(imports, parent, { delayed: 1 });
   await workUntil(queue(clerk, 'photos'), () => {}, { ready: 0, running: 0 });
+}
+
+/** Stores a ready job as 0.9.0 did. No queue of that namespace may have had a move. */
+export async function addOldJob(clerk: Clerk, name: string): Promise<void> {
+  const job = { v: 1, id: 'a', group: null, attempts: 0, addedMs: 1, keepMs: 2_000 };
+  await clerk.put(`${new Keys(name).root}ready/0000000000000001`, JSON.stringify(job));
 }

@@ -4,6 +4,7 @@ import { sendReceipt } from '../../client/internal.ts';
 import type { Calls, LockRow, News } from '../../dashboard/index.ts';
 import { processName } from '../../io/index.ts';
 import { failJobs } from '../../jobs/testing/failed-jobs.ts';
+import { addOldJob } from '../../jobs/testing/troubled-jobs.ts';
 import { queue, semaphore, withLock } from '../../recipes/index.ts';
 import { b64, testMember } from '../calls/testing/member.ts';
 import type { ServerOptions } from '../index.ts';
@@ -85,6 +86,17 @@ test("moves and cancels of jobs hide no deletion, but a queue's deletion is list
   await jobs.add('the only job');
   await clerk.delete({ prefix: 'queue/q/' });
   expect((await listed(''))[0]).toMatchObject({ key: b64('queue/q/'), count: 2 });
+});
+
+test('a queue of 0.9.0 is named, and the page does not convert it', async () => {
+  const { clerk, call } = await visit();
+  await addOldJob(clerk.within('shop/'), 'old');
+  const text = expect.stringContaining('"old": it is not converted');
+  const listed = await call('Queues', { key: '', isDeep: true });
+  expect(listed).toMatchObject({ rows: [], unconverted: [{ prefix: 'shop/', text }] });
+  const old = { key: b64('shop/'), name: 'old' };
+  await expect(call('Jobs', { ...old, state: 'ready' })).rejects.toThrow('is not converted');
+  await expect(call('ChangeQueue', { ...old, type: 'pause' })).rejects.toThrow('is not converted');
 });
 
 test("the undo of a queue's deletion puts its jobs before newer ones", async () => {

@@ -4,6 +4,7 @@ import { sleep } from '../../io/index.ts';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { slow } from '../../io/testing/tiers.ts';
 import { failJobs } from '../../jobs/testing/failed-jobs.ts';
+import { addOldJob } from '../../jobs/testing/troubled-jobs.ts';
 import { queue } from '../../recipes/index.ts';
 import { testMember } from '../calls/testing/member.ts';
 import { rationed, textOf } from './queues.ts';
@@ -23,11 +24,8 @@ slow.each([
   await mail.add(1);
   await queue(clerk, 'resting').add(1);
   await queue(clerk, 'resting').pause();
-  await clerk.put('queue/broken/later/other', '');
-  await clerk.put('shop/queue/secret"\n/later/!', '');
-  const timeless = { v: 1, id: 'x', group: null, attempts: 0, keepMs: 2_000 };
-  await clerk.put('queue/timeless/ready/1', JSON.stringify(timeless));
-  await clerk.put('queue/timeless/worker/1', '');
+  await clerk.put('queue/broken/control/schedule/other', '');
+  await clerk.put('queue/broken/control/due/!', '');
   if (hasLogins) await member.enableLogins();
   const page = await vi.waitUntil(async () => {
     const text = await (await fetch(`${member.url}/metrics`)).text();
@@ -41,6 +39,17 @@ slow.each([
   expect(page).not.toMatch(/^quorate_queue.* nan$/im);
   expect(page.includes('secret')).toBe(isNamed);
   expect(member.errors).toEqual([]);
+});
+
+slow('a queue of 0.9.0 has no figures, and the metrics say so', async () => {
+  const member = await testMember();
+  await addOldJob(await member.clerk(), 'old');
+  const page = await vi.waitUntil(async () => {
+    const text = await (await fetch(`${member.url}/metrics`)).text();
+    return text.includes('\nquorate_queue_unconverted 1') ? text : '';
+  }, PATIENT);
+  expect(page).toContain('\nquorate_queue_census_complete 0');
+  expect(page).not.toContain('queue="old"');
 });
 
 test('queues beyond the named ones are added up, and a paused one has no wait', async () => {
