@@ -1,5 +1,6 @@
-import { API_LIMITS, KvError, keyAfter } from '../../api/index.ts';
+import { API_LIMITS, KvError, keyAfter, SEAL_REFUSALS } from '../../api/index.ts';
 import type { Clerk, Entry } from '../../client/index.ts';
+import { passesFor } from '../../jobs/index.ts';
 import { compareBytes, equalBytes } from '../../lib/index.ts';
 import type { CallOptions } from '../client-command.ts';
 
@@ -13,10 +14,25 @@ export async function currentEntries(
 ): Promise<Found[]> {
   const isSorted = keys.slice(1).every((key, at) => compareBytes(keys[at] as Uint8Array, key) < 0);
   const first = isSorted ? await firstEntries(clerk, keys, calls) : [];
-  const rest = keys
-    .slice(first.length)
-    .map((key) => clerk.getEntry(key, { ...calls, as: 'bytes' }));
+  const rest = keys.slice(first.length).map((key) => entryOf(clerk, key, calls));
   return first.concat(await Promise.all(rest));
+}
+
+async function entryOf(clerk: Clerk, key: Uint8Array, calls: CallOptions): Promise<Found> {
+  const options = { ...calls, as: 'bytes' } as const;
+  try {
+    return await clerk.getEntry(key, options);
+  } catch (error) {
+    if (!isSealed(error)) throw error;
+    const request = { compares: passesFor(key), success: [{ range: key }] };
+    const [result] = (await clerk.txn(request, options)).results;
+    return (result?.type === 'range' && result.entries[0]) || null;
+  }
+}
+
+/** True for the refusal of a key that only the queues of 0.9.0 have. */
+function isSealed(error: unknown): boolean {
+  return error instanceof KvError && error.message.includes(SEAL_REFUSALS.sealed);
 }
 
 /** Answers for as many of the sorted keys as one page of their range covers. */
@@ -41,6 +57,7 @@ async function firstEntries(
   } catch (error) {
     // The user may have the right to each key, but not to those between them.
     if (error instanceof KvError && error.code === 'PERMISSION_DENIED') return found;
+    if (isSealed(error)) return found;
     throw error;
   }
   return keys.map((_, at) => found[at] ?? null);

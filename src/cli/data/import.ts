@@ -19,7 +19,14 @@ import { type Chunks, Fault, type Row } from '../formats/row.ts';
 import type { Host } from '../host.ts';
 import { currentEntries } from './current.ts';
 import { type Input, openInput } from './input.ts';
-import { checkRecipeRows, type RecipeFlags, recipesOption, rowsOf } from './recipe-rows.ts';
+import {
+  checkRecipeRows,
+  ImportedQueues,
+  passesOf,
+  type RecipeFlags,
+  recipesOption,
+  rowsOf,
+} from './recipe-rows.ts';
 import { Report, unfinishedCode } from './report.ts';
 import { briefKey, counted, safeJson } from './shown.ts';
 
@@ -81,9 +88,11 @@ async function importFrom(file: string, given: string | null, flags: ImportFlags
     const notes = new Set<string>();
     const reader = await readerOf(input, { file, given, flags, warn: (said) => notes.add(said) });
     let hasRecipes = false;
+    const queues = new ImportedQueues();
     const rows = (onProgress?: (doneBytes: number) => void) => reader(input.chunks(onProgress));
     const samples = await checkRows(rows, (row) => {
       hasRecipes ||= recipeOf(row) !== null;
+      if (!isDryRun && flags.recipes !== 'skip') queues.note(row);
     });
     for (const note of notes) host.err(`note: ${note}`);
     await read(flags, host, async (clerk, calls) => {
@@ -96,6 +105,8 @@ async function importFrom(file: string, given: string | null, flags: ImportFlags
       if (!isDryRun) for (const row of samples) await tryWithoutEffect(job, row);
       const all = rows((doneBytes) => progress?.update(doneBytes, input.bytes));
       const outcome = await importRows(job, flags.recipes === 'skip' ? rowsOf('others', all) : all);
+      if (outcome.failure === null)
+        for (const note of await queues.convert(clerk, calls)) host.err(`note: ${note}`);
       progress?.stop();
       await conclude(job, outcome);
     });
@@ -123,9 +134,10 @@ async function readerOf(
 }
 
 /** A member checks size and rights even for the branch of a transaction that does not run. */
-async function tryWithoutEffect({ clerk, calls }: Job, { key, value, line }: Row): Promise<void> {
+async function tryWithoutEffect({ clerk, calls }: Job, row: Row): Promise<void> {
+  const { key, value, line } = row;
   try {
-    await clerk.txn({ failure: [{ put: key, value }] }, calls);
+    await clerk.txn({ compares: passesOf([row]), failure: [{ put: key, value }] }, calls);
   } catch (cause) {
     if (!(cause instanceof KvError)) throw cause;
     const isOfKey = cause.code === 'TOO_LARGE' || cause.code === 'PERMISSION_DENIED';
@@ -142,7 +154,8 @@ async function importRows(job: Job, rows: AsyncIterable<Row>): Promise<Outcome> 
   const outcome: Outcome = { ...counts, revisionBefore: null, failure: null };
   const write = async (changes: readonly Change[]): Promise<void> => {
     if (!isDryRun) {
-      const { revision } = await clerk.txn({ success: changes.map(stepOf) }, calls);
+      const request = { compares: passesOf(changes), success: changes.map(stepOf) };
+      const { revision } = await clerk.txn(request, calls);
       outcome.revisionBefore ??= revision - 1;
     }
     for (const change of changes) {

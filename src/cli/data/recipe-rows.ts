@@ -1,13 +1,22 @@
 import { Option } from 'commander';
-import type { Clerk } from '../../client/index.ts';
-import { Access, Keys } from '../../jobs/index.ts';
+import { CARRIED_FOLDER, isOldValue, ownerKeyOf, placesOf } from '../../api/index.ts';
+import { type Clerk, type Condition, KvError } from '../../client/index.ts';
+import { parseKey } from '../../jobs/format/index.ts';
+import {
+  Access,
+  convertQueue,
+  explainUnconverted,
+  isUnconverted,
+  Keys,
+  passesFor,
+} from '../../jobs/index.ts';
 import { equalBytes } from '../../lib/index.ts';
 import { batchesOf, recipeOf } from '../../undo/index.ts';
 import type { CallOptions } from '../client-command.ts';
-import { CliError, EXIT } from '../exit.ts';
+import { CliError, EXIT, reasonOf } from '../exit.ts';
 import type { Row } from '../formats/row.ts';
 import { currentEntries } from './current.ts';
-import { briefKey } from './shown.ts';
+import { briefKey, safeJson } from './shown.ts';
 
 export interface RecipeFlags {
   readonly recipes?: 'skip' | 'raw';
@@ -66,12 +75,69 @@ export async function checkRecipeRows(
   }
   for (const [prefix, keys] of filled) {
     const queue = new Access(clerk, keys, calls);
-    // An unused queue may have this key.
-    const lasting = await queue.count(keys.settings);
+    const lasting = await lastingKeysOf(queue);
     if ((await queue.count({ prefix })) === lasting + (equalKeys.get(prefix) ?? 0)) continue;
     throw refusal(`the queue in ${JSON.stringify(prefix)} has workers or other jobs`);
   }
   return [...filled.keys()];
+}
+
+/** The number of keys that an unused queue has. With limits or a pause, it has an owner key. */
+async function lastingKeysOf(queue: Access): Promise<number> {
+  const { settings, journal, rootBytes } = queue.keys;
+  const own = await queue.count(settings);
+  if ((await queue.count(ownerKeyOf(rootBytes))) === 0) return own;
+  const hasJobs = await queue.look().then(
+    ({ counts }) => counts.some((count) => count > 0),
+    // An earlier attempt has written keys, and its conversion has added no job yet.
+    async (error: unknown) =>
+      isUnconverted(error) ? await hasConvertedJobs(queue) : Promise.reject(error),
+  );
+  return hasJobs ? own : own + 1 + (await queue.count(journal));
+}
+
+/** Only a move of a job writes the journal. */
+async function hasConvertedJobs(queue: Access): Promise<boolean> {
+  return (await queue.count(queue.keys.journal)) > 0;
+}
+
+/** True if the row's queue must be converted after the import. */
+function needsConversion({ key, value }: Row): boolean {
+  return placesOf(key).some(({ folder }) => folder === CARRIED_FOLDER || isOldValue(folder, value));
+}
+
+/** The conditions with which a namespace accepts these rows, although it is sealed. */
+export function passesOf(rows: readonly Row[]): Condition[] {
+  const row = rows.find(needsConversion);
+  return row === undefined ? [] : passesFor(row.key);
+}
+
+/** The queues of a file whose jobs are in ordinary keys. */
+export class ImportedQueues {
+  readonly #queues = new Map<string, Keys>();
+
+  note(row: Row): void {
+    const parsed = needsConversion(row) ? parseKey(row.key) : null;
+    if (parsed !== null && 'root' in parsed && !this.#queues.has(parsed.root))
+      this.#queues.set(parsed.root, new Keys(parsed.name, parsed.namespace));
+  }
+
+  /** Returns a note for each queue that stays as it is. Its first program converts it then. */
+  async convert(clerk: Clerk, calls: CallOptions): Promise<string[]> {
+    const notes: string[] = [];
+    for (const keys of this.#queues.values()) {
+      try {
+        await convertQueue(clerk, keys, calls);
+      } catch (error) {
+        if (!(error instanceof KvError)) throw error;
+        const cause = isUnconverted(error) ? explainUnconverted(keys, error) : error;
+        notes.push(
+          `the jobs in ${safeJson(keys.root)} are stored, but not converted: ${reasonOf(cause)}`,
+        );
+      }
+    }
+    return notes;
+  }
 }
 
 function refusal(reason: string): CliError {

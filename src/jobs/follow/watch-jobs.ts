@@ -12,7 +12,7 @@ import {
   withoutTimeout,
 } from '../../work/index.ts';
 import { idOf, type JobStatus, type Keys } from '../format/index.ts';
-import { converting } from '../migration/index.ts';
+import { asJournalEvents, converting, spanWithOldChanges } from '../migration/index.ts';
 import { statusAfter } from '../producer/journal.ts';
 import { Access } from '../records/access.ts';
 
@@ -105,7 +105,8 @@ async function open(clerk: Clerk, keys: Keys, options: WatchJobsOptions): Promis
     const advice = 'If the cluster was recreated, list the jobs, and watch without fromRevision';
     throw new KvError('FUTURE_REVISION', `${keys.what}: watchJobs: ${said}. ${advice}`);
   }
-  return await clerk.watch(keys.journal, { ...calls, as: 'bytes', fromRevision, progress: true });
+  const span = options.fromRevision === undefined ? keys.journal : spanWithOldChanges(keys);
+  return await clerk.watch(span, { ...calls, as: 'bytes', fromRevision, progress: true });
 }
 
 async function oldestRevision(clerk: Clerk, key: string, calls: CallOptions): Promise<number> {
@@ -129,7 +130,7 @@ async function* batchesOf(
     if (batch.revision <= delivered) continue;
     delivered = batch.revision;
     let [changes, bytes]: [JobChange[], number] = [[], 0];
-    for (const event of batch.events) {
+    for (const event of asJournalEvents(keys, batch.events)) {
       const revision = event.type === 'put' ? event.entry.modRevision : event.revision;
       const value = event.type === 'put' ? event.entry.value : EMPTY_BYTES;
       const commit = changesIn(keys, value);

@@ -1,0 +1,52 @@
+import { isOldValue, JOB_CHANGES } from '../../api/index.ts';
+import type { Span, WatchEvent } from '../../client/index.ts';
+import { ByteWriter, EMPTY_BYTES, utf8Bytes } from '../../lib/index.ts';
+import {
+  afterFolder,
+  encode,
+  idBytes,
+  type JobStatus,
+  type Keys,
+  textIn,
+} from '../format/index.ts';
+import { CONVERSION_KEY, fieldsIn, type OldStatus, STATUSES } from './old-format.ts';
+
+/* A listener may resume from a revision before the conversion. Each job had a key of its own then. */
+
+type Event = WatchEvent<'bytes'>;
+
+/** The journal and the old statuses. The seal refuses a watch of exactly their folder. */
+export function spanWithOldChanges({ root }: Keys): Span {
+  return { from: `${root}${STATUSES}\0`, to: afterFolder(root + STATUSES) };
+}
+
+/** The events of that span as events of the journal. The converter's deletions are left out. */
+export function asJournalEvents(keys: Keys, events: readonly Event[]): readonly Event[] {
+  const keyOf = (event: Event) => textIn(event.type === 'put' ? event.entry.key : event.key);
+  if (events.every((event) => keyOf(event) === keys.journal)) return events;
+  const commits = Map.groupBy(events, (event) =>
+    event.type === 'put' ? event.entry.modRevision : event.revision,
+  );
+  return [...commits].flatMap(([modRevision, commit]): Event[] => {
+    const own = commit.filter((event) => keyOf(event) === keys.journal);
+    if (own.length > 0 || commit.some((event) => keyOf(event) === keys.root + CONVERSION_KEY))
+      return own;
+    const journal = new ByteWriter();
+    for (const event of commit) {
+      if (event.type === 'put' && !isOldValue(STATUSES, event.entry.value)) continue;
+      const status = event.type === 'put' ? statusIn(event.entry.value) : null;
+      journal.u8(JOB_CHANGES.indexOf(status?.state ?? 'removed'));
+      journal.bytes(idBytes(keyOf(event).slice(keys.root.length + STATUSES.length)));
+      journal.bytes(status === null ? EMPTY_BYTES : utf8Bytes(encode(status)));
+    }
+    const [key, value] = [utf8Bytes(keys.journal), journal.view()];
+    const entry = { key, value, modRevision, createRevision: modRevision, version: 1 };
+    return [{ type: 'put', entry, prev: null }];
+  });
+}
+
+function statusIn(value: Uint8Array): JobStatus {
+  const { order: _a, priority: _b, group: _c, ...rest } = fieldsIn<OldStatus>(textIn(value));
+  const { dueMs: _d, history: _e, ...status } = rest;
+  return status as JobStatus;
+}

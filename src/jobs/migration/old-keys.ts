@@ -1,0 +1,142 @@
+import { CONVERTER_KEY, isOldValue, placesOf } from '../../api/index.ts';
+import type { CallOptions, Clerk, Condition, Span, Step } from '../../client/index.ts';
+import { utf8Bytes } from '../../lib/index.ts';
+import { afterFolder, type Keys } from '../format/index.ts';
+import { LANE_SEPARATOR, sortedPartOf } from './old-format.ts';
+
+/* Reads the old keys of one queue, which a sealed namespace refuses to all others. */
+
+/** A transaction has at most 128 steps, and as many conditions. */
+export const STEPS_MAX = 120;
+
+const DECODER = new TextDecoder();
+
+export type ConverterStore = Pick<Clerk, 'txn' | 'range' | 'scan' | 'leases'>;
+
+/** A key after the queue's root. Neighbours with the same `run` have no other key between them. */
+export interface OldKey {
+  readonly path: string;
+  readonly run: string;
+}
+
+export interface OldRow extends OldKey {
+  readonly value: string;
+  readonly lease: bigint | undefined;
+  /** That of its read. */
+  readonly readAt: number;
+}
+
+/** The condition that lets a transaction use this old key, and all others. It always holds. */
+export function passesFor(key: Uint8Array): Condition[] {
+  return placesOf(key)
+    .slice(0, 1)
+    .map(({ root }) => ({ key: Buffer.from(root + CONVERTER_KEY, 'latin1'), version: 0 }));
+}
+
+/** Splits keys wherever `run` changes. */
+export function runsOf<T extends OldKey>(keys: readonly T[]): T[][] {
+  const runs: T[][] = [];
+  for (const key of keys) {
+    const last = runs.at(-1);
+    if (last?.[0]?.run === key.run) last.push(key);
+    else runs.push([key]);
+  }
+  return runs;
+}
+
+export class OldKeys {
+  readonly store: ConverterStore;
+  readonly keys: Keys;
+  readonly calls: CallOptions;
+  readonly pass: Condition;
+
+  constructor(store: ConverterStore, keys: Keys, calls: CallOptions) {
+    this.store = store;
+    this.keys = keys;
+    this.calls = calls;
+    this.pass = { key: keys.root + CONVERTER_KEY, version: 0 };
+  }
+
+  /** The keys of a folder. The lanes of a group are merged into the order of their jobs. */
+  async *keysIn(folder: string): AsyncGenerator<OldKey> {
+    const { root } = this.keys;
+    // The seal refuses a read of exactly this folder.
+    const span = { from: `${root}${folder}\0`, to: afterFolder(root + folder) };
+    let [lanes, group, run] = [[] as OldKey[], '', 0];
+    const merged = () =>
+      lanes.sort((a, b) => (sortedPartOf(a.path) < sortedPartOf(b.path) ? -1 : 1));
+    for await (const { key } of this.store.scan(span, { ...this.calls, keysOnly: true })) {
+      const path = key.slice(root.length);
+      const lane = folder === 'line/' ? (path.split('/')[1] ?? '') : '';
+      const own = lane.slice(0, lane.lastIndexOf(LANE_SEPARATOR) + 1);
+      if (own !== group) {
+        yield* merged();
+        [lanes, group] = [[], own];
+        run++;
+      }
+      // The keys of the new queue among the statuses must lie in no run, even if they come later.
+      if (own !== '') lanes.push({ path, run: lane });
+      else yield { path, run: folder === 'id/' ? runOfStatus(path) : `${run}/` };
+    }
+    yield* merged();
+  }
+
+  spanOf(run: readonly OldKey[]): Span {
+    const { root } = this.keys;
+    return { from: root + run[0]?.path, to: `${root}${run.at(-1)?.path}\0` };
+  }
+
+  /** The rows that still exist, without an application's own. Such a row splits its run. */
+  async rows(wanted: readonly OldKey[]): Promise<OldRow[]> {
+    const runs = runsOf(wanted);
+    const success = runs.map((run) => ({ range: this.spanOf(run) }));
+    const request = { compares: [this.pass], success };
+    const { results, revision } = await this.store.txn(request, { ...this.calls, as: 'bytes' });
+    const rows: OldRow[] = [];
+    let run = 0;
+    for (const result of results) {
+      run++;
+      for (const { key, value, lease } of result.type === 'range' ? result.entries : []) {
+        const path = DECODER.decode(key.subarray(utf8Bytes(this.keys.root).length));
+        if (!isOldValue(folderOf(path), value)) run++;
+        else
+          rows.push({ path, run: `${run}`, value: DECODER.decode(value), lease, readAt: revision });
+      }
+    }
+    return rows;
+  }
+
+  /** The value of each key; null if it is missing, or for null. */
+  async values(keys: readonly (string | null)[]): Promise<(string | null)[]> {
+    const found = await this.#each(keys.map((key) => (key === null ? null : { range: key })));
+    return found.map((each) => (each?.entries[0] ? DECODER.decode(each.entries[0].value) : null));
+  }
+
+  /** The number of keys in each span; 0 for null. */
+  async counts(spans: readonly (Span | null)[]): Promise<number[]> {
+    const steps = spans.map((range) => (range === null ? null : { range, countOnly: true }));
+    return (await this.#each(steps)).map((each) => each?.count ?? 0);
+  }
+
+  async #each(steps: readonly (Step | null)[]) {
+    const wanted = steps.filter((step) => step !== null);
+    const reads = [];
+    for (let at = 0; at < wanted.length; at += STEPS_MAX) {
+      const request = { compares: [this.pass], success: wanted.slice(at, at + STEPS_MAX) };
+      reads.push(this.store.txn(request, { ...this.calls, as: 'bytes' }));
+    }
+    const results = (await Promise.all(reads)).flatMap((read) => read.results).values();
+    return steps.map((step) => {
+      const result = step && results.next().value;
+      return result?.type === 'range' ? result : null;
+    });
+  }
+}
+
+function runOfStatus(path: string): string {
+  return path.startsWith('id/%') ? path : String(path < 'id/%');
+}
+
+function folderOf(path: string): string {
+  return /^(control\/)?[^/]*\/?/.exec(path)?.[0] ?? '';
+}

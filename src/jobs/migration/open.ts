@@ -1,0 +1,171 @@
+import { KvError, SEAL_REFUSALS } from '../../api/index.ts';
+import type { CallOptions, Clerk, TxnOutcome, TxnRequest } from '../../client/index.ts';
+import { runOutside } from '../../client/internal.ts';
+import { abortable, backoffMs, sleep, sleepOrThrow } from '../../io/index.ts';
+import { sharedTimeLimit } from '../../lib/index.ts';
+import { contextOf, hasCode, perClerk, type RecipeContext, warn } from '../../work/index.ts';
+import type { Keys } from '../format/index.ts';
+import { Access, callsOf, NAMES_IN_MEMORY_MAX, type QueueStore } from '../records/access.ts';
+import { movesOn, useReserve } from '../records/writes.ts';
+import { convert, limitsOf, seal } from './convert.ts';
+import { OldKeys } from './old-keys.ts';
+import { explainUnconverted, isUnconverted, missingStepOf, refusedQueueOf } from './refusals.ts';
+
+/* Decides when a program converts a queue, and lets its calls wait for that. */
+
+/** The pause of a converter that a rival has overtaken, and of a worker that may not begin yet. */
+const PAUSE = { firstMs: 50, maxMs: 2_000 };
+/** A transaction of the application trusts a look at its queue for so long. */
+const KNOWN_MS = 5 * 60_000;
+/** One transaction can have several queues. More refusals show a key that no converter removes. */
+const REFUSALS_MAX = 10;
+
+/** The calls that wait for a conversion. They go on in the order of their tickets. */
+type Waiting = { readonly ticket: number; readonly turn: PromiseWithResolvers<void> }[];
+
+/** The maps have the namespace and the root of a queue as their key. */
+const stateOf = perClerk(() => ({
+  tickets: 0,
+  conversions: new Map<string, Waiting>(),
+  seenMs: new Map<string, number>(),
+}));
+
+function nameOf({ core }: RecipeContext, { root }: Keys): string {
+  return core.waiters.scope + root;
+}
+
+/** The store for a program's calls. It seals and converts as soon as a queue refuses one. */
+export function converting(clerk: Clerk, keys: Keys): QueueStore {
+  const context = contextOf('queue', clerk);
+  const state = stateOf(context);
+  const txn = async (request: TxnRequest, options: CallOptions): Promise<TxnOutcome> => {
+    const ticket = state.tickets++;
+    const rest = sharedTimeLimit(options, context.clock);
+    // A later add must not overtake those that wait.
+    const isConverting = state.conversions.size > 0 && state.conversions.has(nameOf(context, keys));
+    for (let [refused, refusals] = [isConverting ? keys : null, 0]; ; refusals++) {
+      try {
+        if (refused !== null) await untilConverted(context, refused, ticket, rest());
+        return await clerk.txn(request, refused === null ? options : rest());
+      } catch (error) {
+        if (!isUnconverted(error)) throw error;
+        const isFinal = missingStepOf(error) !== 'convert' || refusals === REFUSALS_MAX;
+        if (isFinal || hasCode(error.cause, 'PERMISSION_DENIED'))
+          throw explainUnconverted(keys, error);
+        refused = refusedQueueOf(keys, error);
+      }
+    }
+  };
+  return {
+    range: (span, options) => clerk.range(span, options),
+    scan: (span, options) => clerk.scan(span, options),
+    txn,
+  };
+}
+
+/** All calls of a clerk share one conversion. It goes on if they give up. */
+async function untilConverted(
+  context: RecipeContext,
+  keys: Keys,
+  ticket: number,
+  { signal, timeoutMs }: CallOptions,
+): Promise<void> {
+  const { conversions } = stateOf(context);
+  const name = nameOf(context, keys);
+  const turn = Promise.withResolvers<void>();
+  const waiting = conversions.getOrInsert(name, []);
+  if (waiting.push({ ticket, turn }) === 1) {
+    const end = (settle: (turn: PromiseWithResolvers<void>) => void): void => {
+      conversions.delete(name);
+      for (const each of waiting.sort((a, b) => a.ticket - b.ticket)) settle(each.turn);
+    };
+    // The locks around one call must not fence the pages.
+    runOutside(() => convertQueue(context.clerk, keys)).then(
+      () => end(({ resolve }) => resolve()),
+      (error: unknown) => end(({ reject }) => reject(failureOf(keys, error))),
+    );
+  }
+  const late = `${keys.what}: its conversion to the format of 0.10.0 goes on; not applied`;
+  const timer =
+    timeoutMs === undefined || !Number.isFinite(timeoutMs)
+      ? null
+      : context.clock.setTimer(timeoutMs, () =>
+          turn.reject(new KvError('DEADLINE_NOT_APPLIED', late)),
+        );
+  try {
+    await abortable(turn.promise, signal);
+  } catch (cause) {
+    if (signal?.aborted !== true) throw cause;
+    throw new KvError('CANCELLED_NOT_APPLIED', late, { cause: signal.reason });
+  } finally {
+    timer?.cancel();
+  }
+}
+
+/** A page may be in doubt, but the call that waits for it has not been applied. */
+function failureOf(keys: Keys, cause: unknown): unknown {
+  if (hasCode(cause, 'PERMISSION_DENIED'))
+    return new KvError('INVALID_ARGUMENT', SEAL_REFUSALS.unconverted, { cause });
+  if (!(cause instanceof KvError) || cause.outcome === 'notApplied') return cause;
+  const said = `${keys.what}: its conversion to the format of 0.10.0 was interrupted; not applied`;
+  return new KvError('DEADLINE_NOT_APPLIED', said, { cause });
+}
+
+/** Seals the namespace, and converts one queue. @throws KvError for which `isUnconverted` holds. */
+export async function convertQueue(
+  given: Clerk,
+  keys: Keys,
+  calls: CallOptions = {},
+): Promise<void> {
+  const { clerk, clock, random } = contextOf('queue', given);
+  const queue = new OldKeys(clerk, keys, callsOf(calls));
+  await seal(queue);
+  for (let losses = 0; ; losses++) {
+    try {
+      if (await convert(queue)) return;
+    } catch (error) {
+      // A long scan has lost its revision.
+      if (!hasCode(error, 'COMPACTED')) throw error;
+    }
+    await sleep(clock, Math.ceil(random() * backoffMs(losses, PAUSE)), calls.signal);
+  }
+}
+
+/**
+ * Makes sure that a queue accepts moves, where `converting` cannot repeat them. Null if this clerk
+ * has recently seen that. A worker `waits` for the missing steps, and seals also an empty queue.
+ */
+export function openQueue(
+  context: RecipeContext,
+  keys: Keys,
+  { waits = false, ...calls }: CallOptions & { readonly waits?: boolean },
+): Promise<void> | null {
+  const { seenMs } = stateOf(context);
+  const [name, nowMs] = [nameOf(context, keys), context.clock.nowMs()];
+  if (!waits && nowMs - (seenMs.get(name) ?? -Infinity) < KNOWN_MS) return null;
+  const queue = new Access(converting(context.clerk, keys), keys, calls);
+  const opening = waits ? openForWork(context, queue) : queue.look({ statusOnly: true });
+  return opening.then(() => {
+    if (seenMs.size >= NAMES_IN_MEMORY_MAX) seenMs.clear();
+    seenMs.set(name, nowMs);
+  });
+}
+
+async function openForWork({ clerk, clock }: RecipeContext, queue: Access): Promise<void> {
+  const { keys, calls } = queue;
+  for (let pauses = 0; ;) {
+    try {
+      // A refused read leaves nothing in the log.
+      await queue.look({ statusOnly: true });
+      // An idle queue of 0.9.0 has no old key, but it may have limits in its settings.
+      const { moves, fence } = await limitsOf(new OldKeys(clerk, keys, calls));
+      const success = [useReserve(keys), movesOn(keys, moves)];
+      if ((await queue.store.txn({ compares: [fence], success }, calls)).succeeded) return;
+    } catch (error) {
+      const step = missingStepOf(error);
+      if (step === null || step === 'convert') throw error;
+      if (pauses === 0) warn('a worker waits', error);
+      await sleepOrThrow(clock, backoffMs(pauses++, PAUSE), calls.signal);
+    }
+  }
+}
