@@ -9,6 +9,8 @@ import { convertQueue, passesFor } from './index.ts';
 const ROOT = 'queue/q/';
 const DAY_MS = 24 * HOUR_MS;
 
+const warnings = collectWarnings();
+
 type OldKeys = Record<string, object>;
 
 const orderOf = (at: number): string => `${String(at).padStart(16, '0')}-0123456789abcde-00000001`;
@@ -203,7 +205,6 @@ test('the limits of an idle queue carry over, although it has no old key', () =>
 
 test('damage by hand loses no job, and an own key stays', () =>
   withQueue(async (scene) => {
-    const warnings = collectWarnings();
     const twin = { ...old('ready/', 2, 'a', { data: 'twin' }) };
     await store(scene.clerk, old('ready/', 1, 'a'), old('line/unmarked/', 3, 'c', { group: 'g' }));
     await store(scene.clerk, twin, { 'id/lost': { state: 'pending', attempts: 0 } });
@@ -240,7 +241,6 @@ test('adds that meet the conversion keep the order of their calls', () =>
 
 test('while an old worker lives on any queue, work waits with one warning, and calls name it', () =>
   withQueue(async ({ clerk, jobs, work, end }) => {
-    const warnings = collectWarnings();
     const lease = await clerk.lease({ ttlMs: 10_000 });
     await clerk.put('queue/other/worker/w', '{"v":1,"holder":"h:1"}', { lease: lease.id });
     await store(clerk, old('ready/', 1, 'a'));
@@ -267,7 +267,7 @@ test('a listener that resumes from before the conversion misses no change, and g
     await clerk.delete(`${ROOT}id/c`);
     await starts(scene);
     const seen: string[] = [];
-    for await (const { changes } of await watchJobs(clerk, 'q', { fromRevision: revision + 1 })) {
+    for await (const { changes } of await watchJobs(scene.jobs, { fromRevision: revision + 1 })) {
       for (const { id, status } of changes) seen.push(`${id} ${status?.state}`);
       if (seen.includes('a done')) break;
     }
