@@ -77,7 +77,7 @@ async function previewOf(
 }
 
 function Plan({
-  plan: { revision, at, counts, rows, transactions },
+  plan: { revision, at, counts, rows, transactions, jobs },
 }: {
   plan: UndoPreview;
 }): VNode {
@@ -113,6 +113,7 @@ function Plan({
         .
       </p>
       {groups}
+      {jobs > 0 && <p>Deleted jobs that return: {count(jobs)}.</p>}
       {transactions > 0 && (
         <p class="note">
           A key that changes before you apply this is left alone. Finished jobs do not return.

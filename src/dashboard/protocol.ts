@@ -318,6 +318,8 @@ export interface UndoPreview {
   readonly plannedRevision: number;
   readonly counts: Readonly<Record<UndoRow['action'], number>>;
   readonly transactions: number;
+  /** The unfinished jobs of the deleted queues that return. */
+  readonly jobs: number;
   /** The first keys that change, and the first that stay. */
   readonly rows: readonly UndoRow[];
 }

@@ -7,16 +7,14 @@ interface Write {
 }
 
 /** Groups writes so that each group fits into one transaction. No group is empty. */
-export async function* batchesOf<T extends Write>(
-  writes: AsyncIterable<T>,
-  keysMax: number = UNDO_LIMITS.batchKeysMax,
-): AsyncGenerator<T[]> {
+export async function* batchesOf<T extends Write>(writes: AsyncIterable<T>): AsyncGenerator<T[]> {
   let batch: T[] = [];
   let bytes = 0;
   for await (const write of writes) {
     // A condition names the key again.
     const more = 2 * write.key.length + (write.value?.length ?? 0);
-    const isFull = batch.length === keysMax || bytes + more > UNDO_LIMITS.batchBytesMax;
+    const isFull =
+      batch.length === UNDO_LIMITS.batchKeysMax || bytes + more > UNDO_LIMITS.batchBytesMax;
     if (isFull && batch.length > 0) {
       yield batch;
       [batch, bytes] = [[], 0];

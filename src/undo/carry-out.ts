@@ -1,11 +1,9 @@
 import { singleKey } from '../api/index.ts';
-import { parseKey } from '../jobs/format/index.ts';
-import { asError } from '../lib/index.ts';
+import { asError, concatBytes } from '../lib/index.ts';
 import { batchesOf, inHalves, isTooLarge } from './batches.ts';
-import { UNDO_LIMITS } from './limits.ts';
 import { type PlannedUndo, type UndoChange, writesOf } from './plan.ts';
-import { additionOf, orderGroups, type ReturningJob, returningJobs } from './queues.ts';
-import { commit, unless } from './store.ts';
+import { bringBack } from './queues.ts';
+import { unless } from './store.ts';
 
 export interface UndoOutcome {
   /** Keys that were certainly written or deleted. */
@@ -20,7 +18,8 @@ export interface UndoOutcome {
 
 /**
  * Gets each key that is left alone, and is awaited. Either the key changed after the plan, or its
- * old value and its condition together exceed the size of a request.
+ * old value and its condition together exceed the size of a request. A job whose id was used
+ * again comes as its queue's root with that id.
  */
 type OnLeft = (change: Pick<UndoChange, 'key'>, reason: 'conflict' | 'tooLarge') => unknown;
 
@@ -29,9 +28,6 @@ export async function carryOutUndo(undo: PlannedUndo, onLeft?: OnLeft): Promise<
   const { store } = undo;
   const outcome: UndoOutcome = { written: 0, left: 0, revisionBefore: null, failure: null };
   const leave: OnLeft = (change, reason) => {
-    // A worker has stored a newer state of the job.
-    if (reason === 'conflict' && undo.recipes !== 'raw' && parseKey(change.key)?.kind === 'id')
-      return;
     outcome.left++;
     return onLeft?.(change, reason);
   };
@@ -60,33 +56,17 @@ export async function carryOutUndo(undo: PlannedUndo, onLeft?: OnLeft): Promise<
     });
   try {
     for await (const batch of batchesOf(writesOf(undo))) await inHalves(batch, writeOrLeave);
-    await mendQueues(undo, outcome, leave);
+    // Workers may take the jobs at once, so their steps have returned first.
+    for (const queue of undo.losses.queues) {
+      await bringBack(store, queue, {
+        onWritten: (revision) => count(outcome, { keys: 1, revision }),
+        onDropped: (id) => leave({ key: concatBytes([queue.root, id]) }, 'conflict'),
+      });
+    }
   } catch (error) {
     outcome.failure = asError(error);
   }
   return outcome;
-}
-
-async function mendQueues(undo: PlannedUndo, outcome: UndoOutcome, leave: OnLeft): Promise<void> {
-  const { store, losses, plannedRevision } = undo;
-  const groups = new Set<string | null>();
-  const add = async (jobs: readonly ReturningJob[]): Promise<void> => {
-    const { succeeded, revision } = await commit(store, additionOf(jobs, plannedRevision));
-    if (succeeded) count(outcome, { keys: jobs.length, revision });
-    for (const job of jobs) {
-      groups.add(job.busy);
-      if (!succeeded) await (jobs.length === 1 ? leave(job, 'conflict') : add([job]));
-    }
-  };
-  for await (const jobs of batchesOf(returningJobs(store, losses), UNDO_LIMITS.batchJobsMax)) {
-    await inHalves(jobs, add);
-  }
-  for (const keys of losses.queues.values()) {
-    await orderGroups(store, keys, (busy, revision) => {
-      count(outcome, { keys: groups.has(busy) ? 0 : 1, revision });
-      groups.add(busy);
-    });
-  }
 }
 
 function count(outcome: UndoOutcome, { keys, revision }: { keys: number; revision: number }): void {

@@ -7,7 +7,6 @@ import {
   singleKey,
 } from '../api/index.ts';
 import { sleep } from '../io/index.ts';
-import { utf8Bytes } from '../lib/index.ts';
 import { batchesOf, inHalves } from './batches.ts';
 import { UNDO_LIMITS } from './limits.ts';
 import { type UndoPlan, writesOf } from './plan.ts';
@@ -36,7 +35,7 @@ async function checkRights(plan: UndoPlan): Promise<void> {
       store,
       ranges.map((each): Delete => ({ type: 'delete', range: each, prevKv: false })),
     );
-  for (const root of losses.queues.keys()) await demand([prefixRange(utf8Bytes(root))]);
+  for (const { root } of losses.queues) await demand([prefixRange(root)]);
   if ((await unless(['PERMISSION_DENIED'], inHalves(deletionIn ?? [range], demand))) !== null)
     return;
   for await (const batch of batchesOf(writesOf(plan))) {

@@ -8,7 +8,7 @@
  *   hold.ts      keeps the earlier state from compaction, also for an export
  *   expiring.ts  tells keys with a time to live from locks
  *   lost.ts      finds in the history what recipes have lost
- *   queues.ts    adds lost jobs, and puts their groups in order
+ *   queues.ts    brings back the jobs of a deleted queue
  *   carry-out.ts compares them again, and writes each key unless it changed after the plan
  *   batches.ts   groups writes into transactions, also for an import
  *

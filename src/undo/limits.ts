@@ -1,8 +1,6 @@
 export const UNDO_LIMITS = {
   /** Writes in one transaction. Members take this many by default. */
   batchKeysMax: 128,
-  /** Each job takes up to three writes. */
-  batchJobsMax: 42,
   /** Bytes in one transaction. A larger write is sent alone. */
   batchBytesMax: 1024 * 1024,
   /** Keys in one read inside a member, which does nothing else meanwhile. */
@@ -18,6 +16,4 @@ export const UNDO_LIMITS = {
   knownLeasesMax: 100_000,
   /** A recipe's longer value is not kept in memory, but read again. */
   keptValueBytesMax: 512,
-  /** Attempts to order the groups of a queue beside its workers. */
-  groupRoundsMax: 50,
 } as const;

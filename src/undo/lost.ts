@@ -1,24 +1,31 @@
 import {
+  CARRIED_FOLDER,
   type ChangeEvent,
   isInside,
+  isOldValue,
   isSingleKey,
   type KeyRange,
   type KeyValue,
   KvError,
+  placesOf,
   prefixRange,
+  rootOfOwnerKey,
   singleKey,
 } from '../api/index.ts';
-import { isDone, KEY_KINDS, parseKey, recipeOf } from '../jobs/format/index.ts';
-import { failureOf, jobOf, Keys, orderOf } from '../jobs/index.ts';
-import { bytesKey, compareBytes, unreachable, utf8Bytes, utf8String } from '../lib/index.ts';
+import { parseKey, recipeOf } from '../jobs/format/index.ts';
+import { bytesKey, compareBytes, utf8Bytes } from '../lib/index.ts';
 import { ExpiringKeys } from './expiring.ts';
 import { UNDO_LIMITS } from './limits.ts';
+import { keysOfJobs, type LostQueue, lostQueue } from './queues.ts';
 import { changesOf, type UndoStore } from './store.ts';
 
 /*
  * Recipes never go back in time, because finished work would run again. Instead, the history tells
  * what was deleted by someone else than the recipe, and that returns as it was at its deletion.
  */
+
+const JOB_FOLDERS = ['ready/', 'line/', 'later/', 'taken/', 'failed/'];
+const SETTINGS = /^(settings$|schedule\/|due\/)/;
 
 /** The last version of a deleted key. */
 export interface Lost {
@@ -30,18 +37,13 @@ export interface Lost {
   readonly lease?: bigint;
 }
 
-export interface LostJob extends Lost {
-  readonly keys: Keys;
-  readonly order: string;
-}
-
 export interface Losses {
-  /** Answers, times of last runs, states of jobs, checkpoints. `claim`: a rerun has the key. */
+  /** Answers, times of last runs, and the keys of queues. `claim`: a rerun has the key. */
   readonly records: Map<string, Lost & { claim: KeyValue | null }>;
-  /** By the key of their id. */
-  readonly jobs: Map<string, LostJob>;
-  /** Queues that lost a job or a group's mark, by root. */
-  readonly queues: Map<string, Keys>;
+  /** Oldest deletion first. */
+  readonly queues: LostQueue[];
+  /** The roots of queues that have lost jobs in ordinary keys, and were used afterwards. */
+  readonly unsafe: string[];
 }
 
 export interface LossSearch {
@@ -54,9 +56,9 @@ export interface LossSearch {
   readonly until: number;
 }
 
-/** @throws KvError as a read; INVALID_ARGUMENT for a job of a newer format. */
+/** @throws KvError as a read. */
 export async function findLosses(search: LossSearch): Promise<Losses> {
-  const losses: Losses = { records: new Map(), jobs: new Map(), queues: new Map() };
+  const losses: Losses = { records: new Map(), queues: [], unsafe: [] };
   const { store, after, until } = search;
   for (const chosen of search.ranges) {
     const range = await affectedIn(chosen, search);
@@ -65,10 +67,8 @@ export async function findLosses(search: LossSearch): Promise<Losses> {
     for await (const event of changesOf(store, { range, after, until, prevKv: true })) {
       await reader.read(event);
     }
-    reader.end();
+    await reader.end();
   }
-  // A job brings its own id back.
-  for (const id of losses.jobs.keys()) losses.records.delete(bytesKey(utf8Bytes(id)));
   return losses;
 }
 
@@ -82,12 +82,12 @@ export async function lostValue(
   throw compacted();
 }
 
-/** A key and its value as the queue's code reads them. */
-export function rowOf({ key, value }: Pick<KeyValue, 'key' | 'value'>): {
-  key: string;
-  value: string;
-} {
-  return { key: utf8String(key) ?? '', value: utf8String(value) ?? '' };
+/** True for a key that holds a job of 0.9.0 or older, or a job of a copy. */
+export function holdsJob({ key, value }: Pick<KeyValue, 'key' | 'value'>): boolean {
+  return placesOf(key).some(
+    ({ folder }) =>
+      folder === CARRIED_FOLDER || (JOB_FOLDERS.includes(folder) && isOldValue(folder, value)),
+  );
 }
 
 /** The range around all deleted keys of recipes, with their whole queues; null for none. */
@@ -108,73 +108,70 @@ async function affectedIn(
   return first && { from: first, to: end };
 }
 
-/** The queue's own steps put a job's next key, or its result, in the revision that deletes it. */
+interface LostOfQueue extends Lost {
+  readonly role: 'step' | 'setting' | 'job' | 'other';
+  /** The key after its folder. */
+  readonly rest: string;
+  readonly isChosen: boolean;
+}
+
+/** The history of one queue. */
+class QueueHistory {
+  /** The last values of its owner key, at each chosen deletion. */
+  readonly owners: Uint8Array[] = [];
+  readonly lost = new Map<string, LostOfQueue>();
+  /** The revision of its last put. */
+  usedAt = 0;
+  /** The keys that the current revision has deleted. */
+  deleted: LostOfQueue[] = [];
+}
+
+/** The queue's own deletions come with a put in the same revision, such as that of its journal. */
 class LossReader {
   readonly #losses: Losses;
-  readonly #deletedUntil: number;
+  readonly #search: LossSearch;
   readonly #chosen: KeyRange;
   readonly #expiring: ExpiringKeys;
-  readonly #keys = new Map<string, Keys>();
-  /** Deleted checkpoints of unfinished jobs: by the key of the id, then by their own. */
-  readonly #checkpoints = new Map<string, Map<string, Lost & { isChosen: boolean }>>();
+  readonly #queues = new Map<string, QueueHistory>();
+  /** Those that have lost a key in the current revision. */
+  readonly #touched = new Set<QueueHistory>();
   #revision = 0;
-  #step = newStep();
 
-  constructor(losses: Losses, { store, deletedUntil }: LossSearch, chosen: KeyRange) {
+  constructor(losses: Losses, search: LossSearch, chosen: KeyRange) {
     this.#losses = losses;
-    this.#deletedUntil = deletedUntil;
+    this.#search = search;
     this.#chosen = chosen;
-    this.#expiring = new ExpiringKeys(store);
+    this.#expiring = new ExpiringKeys(search.store);
   }
 
   async read({ type, kv, prevKv }: ChangeEvent): Promise<void> {
     if (kv.modRevision !== this.#revision) this.#endRevision();
     this.#revision = kv.modRevision;
-    this.#step.changes++;
     if (parseKey(kv.key) === null) return;
     const record = this.#losses.records.get(bytesKey(kv.key));
     if (record !== undefined) record.claim = type === 'put' ? kv : null;
     if (type === 'put') return this.#put(kv);
     if (prevKv === null) throw compacted();
-    const isChosen = this.#revision <= this.#deletedUntil && isInside(kv.key, this.#chosen);
-    await this.#deleted(prevKv, isChosen);
+    await this.#deleted(prevKv);
   }
 
   /** Call after the last event. */
-  end(): void {
+  async end(): Promise<void> {
     this.#endRevision();
-    const { jobs, records } = this.#losses;
-    for (const [id, checkpoints] of this.#checkpoints) {
-      // Workers delete the checkpoints of a lost job later, and those return with it.
-      for (const [name, { isChosen, ...lost }] of checkpoints) {
-        if (isChosen || jobs.has(id)) records.set(name, { ...lost, claim: null });
-      }
-    }
+    for (const [root, history] of this.#queues) await this.#judge(root, history);
   }
 
   #endRevision(): void {
-    const { deleted, finished, ended, freed, pauses, changes } = this.#step;
-    const { jobs, queues, records } = this.#losses;
-    for (const id of ended) {
-      this.#checkpoints.delete(id);
-      records.delete(bytesKey(utf8Bytes(id)));
+    for (const history of this.#touched) {
+      if (history.usedAt < this.#revision)
+        for (const lost of history.deleted) history.lost.set(bytesKey(lost.key), lost);
+      history.deleted = [];
     }
-    // `resume` deletes this key alone.
-    if (changes > 1)
-      for (const lost of pauses) records.set(bytesKey(lost.key), { ...lost, claim: null });
-    for (const [id, job] of deleted) {
-      if (finished.has(id)) continue;
-      jobs.set(id, job);
-      queues.set(job.keys.root, job.keys);
-    }
-    if (finished.size === 0) for (const keys of freed) queues.set(keys.root, keys);
-    this.#step = newStep();
+    this.#touched.clear();
   }
 
-  #keysOf({ root, name, namespace }: Record<'root' | 'name' | 'namespace', string>): Keys {
-    const keys = this.#keys.get(root) ?? new Keys(name, namespace);
-    this.#keys.set(root, keys);
-    return keys;
+  #historyOf(root: string): QueueHistory {
+    return this.#queues.getOrInsertComputed(root, () => new QueueHistory());
   }
 
   #put(kv: KeyValue): void {
@@ -182,69 +179,90 @@ class LossReader {
     if (recipe === null) return;
     this.#losses.records.delete(bytesKey(kv.key));
     if (!('root' in recipe)) return;
-    const [{ kind }, { undo }] = [recipe, KEY_KINDS[recipe.kind]];
-    const isEnd = kind === 'cancelled' || (kind === 'id' && isDone(kv.value));
-    if (!isEnd && undo !== 'requeue' && undo !== 'withJob') return;
-    const [keys, row] = [this.#keysOf(recipe), rowOf(kv)];
-    if (undo === 'withJob') {
-      const deleted = this.#checkpoints.get(keys.id(keys.ownerOf(row.key)));
-      deleted?.delete(bytesKey(kv.key));
-      // `retry` deletes a step's failure, and resets its attempts in the same revision.
-      for (const [name, { revision }] of deleted ?? [])
-        if (revision === this.#revision - 1) deleted?.delete(name);
-      return;
-    }
-    const id = keys.id(isEnd ? recipe.rest : jobOf(keys, row).id);
-    if (isEnd) this.#step.ended.push(id);
-    this.#step.finished.add(id);
-    this.#losses.jobs.delete(id);
+    const history = this.#historyOf(recipe.root);
+    history.lost.delete(bytesKey(kv.key));
+    history.usedAt = this.#revision;
   }
 
-  async #deleted(was: KeyValue, isChosen: boolean): Promise<void> {
+  async #deleted(was: KeyValue): Promise<void> {
     const recipe = recipeOf(was);
-    if (recipe === null) return;
-    const undo = 'root' in recipe ? KEY_KINDS[recipe.kind].undo : 'restore';
-    if (undo === 'never' || (!isChosen && undo !== 'withJob')) return;
+    // A returning mark would look like the cancel of a newer job with that id.
+    if (recipe === null || recipe.kind === 'cancelled') return;
+    const isChosen = this.#revision <= this.#search.deletedUntil && isInside(was.key, this.#chosen);
     const lost: Lost = {
       key: new Uint8Array(was.key),
       revision: this.#revision - 1,
       value: was.value.length > UNDO_LIMITS.keptValueBytesMax ? null : new Uint8Array(was.value),
       ...(was.lease !== undefined && { lease: was.lease }),
     };
-    if (undo === 'restore' || !('root' in recipe)) {
-      if (await this.#expiring.mayWrite(was))
-        this.#losses.records.set(bytesKey(was.key), { ...lost, claim: null });
-    } else if (undo === 'repair') this.#step.freed.push(this.#keysOf(recipe));
-    else if (undo === 'ifNotAlone') {
-      if (was.lease === undefined) this.#step.pauses.push(lost);
-    } else if (undo === 'withJob') {
-      const keys = this.#keysOf(recipe);
-      const id = keys.id(keys.ownerOf(rowOf(was).key));
-      const known = this.#checkpoints.get(id) ?? new Map();
-      this.#checkpoints.set(id, known.set(bytesKey(was.key), { ...lost, isChosen }));
-    } else if (undo === 'requeue') {
-      const [keys, row] = [this.#keysOf(recipe), rowOf(was)];
-      const order = row.key.startsWith(keys.failed) ? failureOf(keys, row).order : orderOf(row.key);
-      this.#step.deleted.set(keys.id(jobOf(keys, row).id), { ...lost, keys, order });
-    } else unreachable(undo);
+    if (!('root' in recipe)) {
+      if (isChosen && (await this.#expiring.mayWrite(was))) this.#restore(lost);
+      return;
+    }
+    const { root, kind, rest } = recipe;
+    const history = this.#historyOf(root);
+    if (rootOfOwnerKey(was.key) !== null) {
+      if (isChosen) history.owners.push(new Uint8Array(was.value));
+      return;
+    }
+    // Only the status of a done job of 0.9.0 has a lease that stands for no worker.
+    const isOfWorker =
+      was.lease !== undefined && (kind !== 'id' || !(await this.#expiring.mayWrite(was)));
+    if (isOfWorker || (kind === 'id' && rest === '%journal')) return;
+    let role: LostOfQueue['role'] = holdsJob(was) ? 'job' : 'other';
+    if (kind === 'checkpoint') role = 'step';
+    if (kind === 'control' && SETTINGS.test(rest)) role = 'setting';
+    history.deleted.push({ ...lost, role, rest, isChosen });
+    this.#touched.add(history);
   }
-}
 
-/** The events of one revision. Jobs are named by the key of their id. */
-interface Step {
-  changes: number;
-  readonly deleted: Map<string, LostJob>;
-  /** Jobs that have moved or ended. */
-  readonly finished: Set<string>;
-  /** Jobs that are done or cancelled. */
-  readonly ended: string[];
-  /** Queues that freed a group. */
-  readonly freed: Keys[];
-  readonly pauses: Lost[];
-}
+  async #judge(root: string, { owners, lost: all, usedAt }: QueueHistory): Promise<void> {
+    const [rootBytes, lost] = [utf8Bytes(root), [...all.values()]];
+    const jobs = lost.filter(({ role, isChosen }) => role === 'job' && isChosen);
+    if (jobs.length > 0 && jobs.every(({ revision }) => revision >= usedAt)) {
+      // Nothing has run since, so the keys can return as they were.
+      for (const each of lost) if (each.revision >= usedAt) this.#restore(each);
+    } else if (jobs.length > 0) this.#losses.unsafe.push(root);
+    const queues: LostQueue[] = [];
+    for (const owner of owners) {
+      const queue = await lostQueue(this.#search.store, rootBytes, owner);
+      if (queue !== null) queues.push(queue);
+    }
+    for (const each of lost)
+      if (each.role === 'setting' && (each.isChosen || queues.length > 0)) this.#restore(each);
+    const steps = lost.filter(({ role }) => role === 'step');
+    await this.#restoreSteps(
+      { root: rootBytes },
+      steps.filter(({ isChosen }) => isChosen),
+    );
+    for (const queue of queues) {
+      await this.#restoreSteps(queue, steps);
+      this.#losses.queues.push(queue);
+    }
+  }
 
-function newStep(): Step {
-  return { changes: 0, deleted: new Map(), finished: new Set(), ended: [], freed: [], pauses: [] };
+  /** The steps of a job return unless it has ended. */
+  async #restoreSteps(
+    queue: Parameters<typeof keysOfJobs>[1],
+    steps: readonly LostOfQueue[],
+  ): Promise<void> {
+    const byId = [...Map.groupBy(steps, ({ rest }) => rest.slice(0, rest.indexOf('/')))];
+    while (byId.length > 0) {
+      const page = byId.splice(-UNDO_LIMITS.pageKeysMax);
+      const ids = page.map(([id]) => utf8Bytes(id));
+      const keys = await keysOfJobs(this.#search.store, queue, ids);
+      for (const [id, own] of page) {
+        const key = keys.get(bytesKey(utf8Bytes(id)));
+        for (const step of own)
+          if (key !== undefined && step.rest.startsWith(`${id}/${key}`)) this.#restore(step);
+      }
+    }
+  }
+
+  #restore({ key, revision, value, lease }: Lost): void {
+    const lost = { key, revision, value, ...(lease !== undefined && { lease }) };
+    this.#losses.records.set(bytesKey(key), { ...lost, claim: null });
+  }
 }
 
 function compacted(): KvError {

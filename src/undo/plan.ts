@@ -3,17 +3,17 @@ import {
   type KeyValue,
   KvError,
   keyAfter,
+  ownerKeyOf,
   type Quota,
+  rootOfOwnerKey,
   singleKey,
 } from '../api/index.ts';
-import { KEY_KINDS, recipeOf } from '../jobs/format/index.ts';
-import { bytesKey, compareBytes, equalBytes, utf8Bytes } from '../lib/index.ts';
+import { recipeOf } from '../jobs/format/index.ts';
+import { bytesKey, compareBytes, equalBytes } from '../lib/index.ts';
 import { batchesOf } from './batches.ts';
 import { ExpiringKeys } from './expiring.ts';
-import { UNDO_LIMITS } from './limits.ts';
-import { findLosses, type Losses, lostValue } from './lost.ts';
+import { findLosses, holdsJob, type Losses, lostValue } from './lost.ts';
 import { Needs } from './needs.ts';
-import { groupRepairs, returningJobs } from './queues.ts';
 import type { GuardedWrite, OldKey, OldKeys, UndoStore } from './store.ts';
 
 export interface UndoRequest {
@@ -22,7 +22,7 @@ export interface UndoRequest {
   readonly range: KeyRange;
   /** Deletes the keys that did not exist in the earlier state. */
   readonly deleteNew: boolean;
-  /** `skip` leaves the keys of recipes alone, and `raw` treats them like any other key. */
+  /** `skip` leaves the keys of recipes alone, and `raw` treats them like any other key, but for jobs. */
   readonly recipes?: 'skip' | 'raw' | undefined;
   /** Present if `old` has only the missing keys that its next revision deleted in these ranges. */
   readonly deletionIn?: readonly KeyRange[];
@@ -53,6 +53,8 @@ export interface UndoPlan extends PlannedUndo {
   readonly counts: Readonly<Record<UndoChange['action'], number>>;
   /** 0 if nothing is to be written. Above 1, the undo is not atomic. */
   readonly transactions: number;
+  /** The unfinished jobs of the deleted queues that return. */
+  readonly jobs: number;
   /** Keys of recipes that differ from the earlier state, and do not go back to it. */
   readonly recipeKeys: number;
   readonly needs: Needs;
@@ -69,7 +71,12 @@ export async function planUndo(request: UndoRequest, onChange?: OnChange): Promi
   const { from } = request.range;
   const { revision } = await request.store.peek(singleKey(from.length > 0 ? from : keyAfter(from)));
   const planned = await plannedAt(request, revision);
-  const { store, losses } = planned;
+  const { losses } = planned;
+  if (losses.unsafe[0] !== undefined) {
+    const said = `the queue in ${JSON.stringify(losses.unsafe[0])} was used after it lost unconverted jobs`;
+    const ways = 'add --recipes skip; or --recipes raw, which may run finished jobs again';
+    throw new KvError('INVALID_ARGUMENT', `${said}: ${ways}`);
+  }
   const counts = { restore: 0, revert: 0, delete: 0, keep: 0, skip: 0 };
   const needs = new Needs(request.quotas ?? []);
   const note: OnChange = (change) => {
@@ -80,37 +87,27 @@ export async function planUndo(request: UndoRequest, onChange?: OnChange): Promi
   let [transactions, recipeKeys] = [0, 0];
   const writes = writesOf(planned, { onChange: note, onRecipeKey: () => recipeKeys++ });
   for await (const _ of batchesOf(writes)) transactions++;
-  const missing = { current: null, modRevision: null };
-  const groups = new Set<string | null>();
-  for await (const jobs of batchesOf(returningJobs(store, losses), UNDO_LIMITS.batchJobsMax)) {
+  for (const { root, owner: value } of losses.queues) {
+    const key = ownerKeyOf(root);
+    await note({ action: 'restore', key, value, current: null, modRevision: null });
     transactions++;
-    for (const { key, value, busy } of jobs) {
-      await note({ action: 'restore', key, value, ...missing });
-      groups.add(busy);
-    }
   }
-  for (const keys of losses.queues.values()) {
-    for (const busy of (await groupRepairs(store, keys, revision)).keys()) {
-      if (groups.has(busy)) continue;
-      await note({ action: 'revert', key: utf8Bytes(busy), value: null, ...missing });
-      groups.add(busy);
-    }
-  }
-  groups.delete(null);
-  return { ...planned, counts, transactions: transactions + groups.size, recipeKeys, needs };
+  const jobs = losses.queues.reduce((sum, queue) => sum + queue.jobs, 0);
+  return { ...planned, counts, transactions, jobs, recipeKeys, needs };
 }
 
 /** The same undo that a plan at this revision has shown. @throws KvError as a read. */
 export async function plannedAt(request: UndoRequest, until: number): Promise<PlannedUndo> {
   const { store, old, range, recipes, deletionIn } = request;
   const after = old.revision ?? until;
-  const ranges = recipes === undefined ? (deletionIn ?? [range]) : [];
+  const ranges = recipes === 'skip' ? [] : (deletionIn ?? [range]);
   const deletedUntil = deletionIn === undefined ? until : Math.min(until, after + 1);
-  const losses = await findLosses({ store, ranges, after, deletedUntil, until });
+  const found = await findLosses({ store, ranges, after, deletedUntil, until });
+  const losses = recipes === 'raw' ? { ...found, records: new Map(), unsafe: [] } : found;
   return { ...request, plannedRevision: until, losses };
 }
 
-/** The changes that need a write, except jobs. `onChange` also gets the others. */
+/** The changes that need a write, except owner keys. `onChange` also gets the others. */
 export async function* writesOf(
   undo: PlannedUndo,
   { onChange, onRecipeKey }: { onChange?: OnChange; onRecipeKey?: () => void } = {},
@@ -156,16 +153,20 @@ function changeOf({ key, old, now }: Pair, action: UndoChange['action']): UndoCh
   };
 }
 
-/** @throws KvError INVALID_ARGUMENT for a job that may have finished, if no history tells. */
-function isLeftToRecipe({ old, now }: Pair, undo: UndoRequest): boolean {
+/** @throws KvError INVALID_ARGUMENT for jobs that may have finished, if no history tells. */
+function isLeftToRecipe({ key, old, now }: Pair, undo: UndoRequest): boolean {
   const newest = now ?? old;
-  const recipe = newest === null || undo.recipes === 'raw' ? null : recipeOf(newest);
-  if (recipe === null) return false;
+  const recipe = newest && recipeOf(newest);
+  if (newest === null || recipe === null) return false;
+  const isOwner = 'root' in recipe && rootOfOwnerKey(key) !== null;
+  const isJournal = 'root' in recipe && recipe.kind === 'id' && recipe.rest === '%journal';
+  if (undo.recipes === 'raw' && !isOwner && !isJournal) return false;
   if (undo.recipes === 'skip' || undo.old.revision !== undefined || now !== null) return true;
   if (!('root' in recipe)) return recipe.kind !== 'answer';
-  if (KEY_KINDS[recipe.kind].undo !== 'requeue') return true;
+  if (!isOwner && !holdsJob(newest)) return true;
   const said = `a backup cannot tell which jobs of queue ${JSON.stringify(recipe.name)} are done`;
-  const ways = 'undo it without --from, or add --recipes skip; --recipes raw runs them again';
+  const again = isOwner ? 'restore that backup, and export the queue' : 'add --recipes raw';
+  const ways = `undo it without --from, or add --recipes skip; to run them again, ${again}`;
   throw new KvError('INVALID_ARGUMENT', `${said}: ${ways}`);
 }
 

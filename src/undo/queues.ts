@@ -1,115 +1,101 @@
-import { KvError, prefixRange, singleKey, type Txn } from '../api/index.ts';
-import type { TxnRequest } from '../client/index.ts';
-import { txnOf } from '../client/internal.ts';
-import { recipeOf } from '../jobs/format/index.ts';
 import {
-  addToFamily,
-  classify,
-  type Family,
-  groupRepair,
-  jobOf,
-  type Keys,
-  markOf,
-  restore,
-  statusFor,
-} from '../jobs/index.ts';
-import { utf8Bytes } from '../lib/index.ts';
-import { UNDO_LIMITS } from './limits.ts';
-import { type Losses, lostValue, rowOf } from './lost.ts';
-import { commit, type UndoStore } from './store.ts';
+  JOB_LISTS,
+  type JobsStep,
+  KvError,
+  MOVES,
+  ownerKeyOf,
+  READ_JOBS,
+  type ReadJobs,
+  type ReadJobsResult,
+  type Txn,
+} from '../api/index.ts';
+import { assert, bytesKey, EMPTY_BYTES } from '../lib/index.ts';
+import { commit, type UndoStore, unless } from './store.ts';
 
 /*
- * Lost jobs return beside running producers and workers. A job of a group first enters its line,
- * under its old order. Then each group lets exactly its oldest job run. That second step looks only
- * at the present keys, so a repeated undo completes it.
+ * The state machine keeps the jobs of a deleted queue until a compaction, under the last value of
+ * the queue's owner key. See docs/internals/QUEUE-MOVES.md.
  */
 
-/** A lost job at its new key. */
-export interface ReturningJob {
-  readonly key: Uint8Array;
-  readonly value: Uint8Array;
-  readonly id: { readonly put: string; readonly value: string };
-  /** The mark of its group; null if it joins none. */
-  readonly busy: string | null;
+/** A deleted queue that can return. */
+export interface LostQueue {
+  readonly root: Uint8Array;
+  /** The last value of its owner key. */
+  readonly owner: Uint8Array;
+  /** Its jobs in all states but `done`. */
+  readonly jobs: number;
 }
 
-/** Oldest first. */
-export async function* returningJobs(
+/** Null if nothing of it is left to bring back. */
+export async function lostQueue(
   store: UndoStore,
-  { jobs }: Losses,
-): AsyncGenerator<ReturningJob> {
-  const sorted = [...jobs].sort(([, a], [, b]) => (a.order < b.order ? -1 : 1));
-  for (const [put, lost] of sorted) {
-    const { keys, order } = lost;
-    const old = { key: lost.key, value: await lostValue(store, lost) };
-    const job = jobOf(keys, rowOf(old));
-    const restored = restore(keys, { key: rowOf(old).key, order }, job);
-    const value = restored.value === null ? old.value : utf8Bytes(restored.value);
-    const id = { put, value: statusFor(keys, rowOf({ ...old, value })) };
-    const busy = restored.key.startsWith(keys.lines) ? keys.busyOfLine(restored.key) : null;
-    yield { key: utf8Bytes(restored.key), value, id, busy };
-  }
+  root: Uint8Array,
+  owner: Uint8Array,
+): Promise<LostQueue | null> {
+  const found = await read(store, { ...READ_JOBS, root, owner });
+  if (found.counts.length === 0) return null;
+  const count = (list: (typeof JOB_LISTS)[number]) => found.counts[JOB_LISTS.indexOf(list)] ?? 0;
+  const stored = JOB_LISTS.reduce((sum, list) => sum + count(list), -count('stopping'));
+  const hasSettings = found.isPaused || found.concurrency + found.rateJobs > 0;
+  return stored > 0 || hasSettings ? { root, owner, jobs: stored - count('done') } : null;
 }
 
-/** Adds the jobs, unless a producer or another undo has used one of their ids since the plan. */
-export function additionOf(jobs: readonly ReturningJob[], plannedRevision: number): Txn {
-  const marks = new Set(jobs.flatMap(({ busy }) => busy ?? []));
-  const success = [
-    ...jobs.flatMap(({ key, value, id }) => [{ put: key, value }, id]),
-    ...Array.from(marks, markOf),
-  ];
-  const operand = { target: 'unchangedSince', value: plannedRevision } as const;
-  return {
-    ...txnOf({ success }, 'text'),
-    compares: jobs.map(({ id }) => ({
-      range: singleKey(utf8Bytes(id.put)),
-      relation: 'equal',
-      operand,
-    })),
-  };
-}
-
-/** The next repair of each unsound group, by the key of its mark. */
-export async function groupRepairs(
+/** The `key` of each unfinished job with one of these ids. Without `owner`, the queue is the live one. */
+export async function keysOfJobs(
   store: UndoStore,
-  keys: Keys,
-  revision: number,
-): Promise<Map<string, TxnRequest>> {
-  const marks = keys.busy('');
-  const groups = new Map<string, Family>();
-  for (const prefix of [marks, keys.lines, keys.ready, keys.later, keys.taken]) {
-    const keysOnly = prefix === marks || prefix === keys.lines;
-    for await (const kv of store.scan(prefixRange(utf8Bytes(prefix)), revision, { keysOnly })) {
-      if (!keysOnly && recipeOf(kv) === null) continue;
-      classify(keys, { ...rowOf(kv), modRevision: kv.modRevision }, (claim, role, entry) => {
-        if (claim.startsWith(marks)) addToFamily(groups, claim, role, entry);
-      });
-    }
-  }
-  const repairs = new Map<string, TxnRequest>();
-  for (const [key, group] of groups) {
-    const repair = groupRepair(keys, key, group);
-    if (repair !== null) repairs.set(key, repair);
-  }
-  return repairs;
+  { root, owner = EMPTY_BYTES }: { readonly root: Uint8Array; readonly owner?: Uint8Array },
+  ids: readonly Uint8Array[],
+): Promise<Map<string, string>> {
+  const step = { ...READ_JOBS, root, owner, ids, isBrief: true };
+  // An unconverted queue, or a mirror of one, has no such jobs.
+  const found = await unless(['INVALID_ARGUMENT'], read(store, step));
+  const unfinished = found?.jobs.filter(({ state }) => state !== 'done') ?? [];
+  return new Map(unfinished.map(({ id, key }) => [bytesKey(id), bytesKey(key)]));
 }
 
-/** Repairs all groups, and reports each revision. @throws KvError */
-export async function orderGroups(
+/**
+ * A queue that was not used again returns in one step. Otherwise its jobs join the newer ones.
+ * `onDropped` gets the id of each job whose id has a newer job.
+ * @throws KvError COMPACTED if the jobs are gone; as a write.
+ */
+export async function bringBack(
   store: UndoStore,
-  keys: Keys,
-  onWritten: (busy: string, revision: number) => void,
+  { root, owner }: LostQueue,
+  {
+    onWritten,
+    onDropped,
+  }: { onWritten(revision: number): void; onDropped(id: Uint8Array): unknown },
 ): Promise<void> {
-  const { groupRoundsMax, batchKeysMax } = UNDO_LIMITS;
-  const repair = async ([busy, request]: [string, TxnRequest]): Promise<void> => {
-    const { succeeded, revision } = await commit(store, txnOf(request, 'text'));
-    if (succeeded) onWritten(busy, revision);
-  };
-  for (let round = 0; round < groupRoundsMax; round++) {
-    const { revision } = await store.peek(singleKey(utf8Bytes(keys.root)));
-    const repairs = [...(await groupRepairs(store, keys, revision))];
-    if (repairs.length === 0) return;
-    while (repairs.length > 0) await Promise.all(repairs.splice(-batchKeysMax).map(repair));
+  const key = ownerKeyOf(root);
+  const look: ReadJobs = { ...READ_JOBS, root, owner };
+  // After a compaction, the put would leave a key that stops the queue.
+  if ((await read(store, look)).counts.length === 0) throw gone();
+  const write = store.write([{ key, value: owner, modRevision: null }]);
+  const whole = await unless(['INVALID_ARGUMENT'], write);
+  if (whole?.succeeded === true) return onWritten(whole.revision);
+  const step: JobsStep = { type: 'jobs', root, moves: [{ ...MOVES.reclaim, owner }] };
+  for (let isFirst = true; ; isFirst = false) {
+    const { revision, results } = await commit(store, txnOf(step));
+    const [result] = results[0]?.type === 'jobs' ? results[0].results : [];
+    if (result === undefined || result.outcome === 'unknown') throw gone();
+    if (isFirst) onWritten(revision);
+    for (const { id } of result.jobs) await onDropped(id);
+    if (result.outcome === 'done') return;
   }
-  throw new KvError('CONFLICT', `${keys.what}: its groups change too fast: stop its workers`);
+}
+
+async function read(store: UndoStore, step: ReadJobs): Promise<ReadJobsResult> {
+  const answer = await store.ask({ serializable: false, query: txnOf(step) });
+  const [result] = answer.type === 'txn' ? answer.results : [];
+  assert(result?.type === 'readJobs', 'a read of jobs got another answer');
+  return result;
+}
+
+function txnOf(step: JobsStep | ReadJobs): Txn {
+  return { type: 'txn', compares: [], success: [step], failure: [] };
+}
+
+function gone(): KvError {
+  const said = 'a compaction or another undo has taken the jobs of a deleted queue';
+  return new KvError('COMPACTED', said);
 }

@@ -1,8 +1,10 @@
 import {
   type Answer,
   type ChangeEvent,
+  CONVERTER_KEY,
   decodeAnswer,
   encodeCommand,
+  isOldValue,
   type KeyRange,
   type KeyValue,
   KvError,
@@ -10,6 +12,7 @@ import {
   keyAfter,
   type MemberStatus,
   type Operation,
+  placesOf,
   type Query,
   type Range,
   type Reply,
@@ -22,7 +25,7 @@ import {
 import type { CallOptions, Clerk } from '../client/index.ts';
 import { coreOf } from '../client/internal.ts';
 import type { Clock, Random } from '../io/index.ts';
-import { assert } from '../lib/index.ts';
+import { assert, EMPTY_BYTES } from '../lib/index.ts';
 import { UNDO_LIMITS } from './limits.ts';
 
 export type OldKey = Pick<KeyValue, 'key' | 'value' | 'lease'>;
@@ -179,11 +182,22 @@ async function ask(send: (reply: Reply) => void): Promise<Answer> {
   return answer;
 }
 
+/** A sealed namespace takes the keys of 0.9.0 only with a condition on this key. */
+function passFor(writes: readonly GuardedWrite[]): Pick<GuardedWrite, 'key' | 'modRevision'>[] {
+  for (const { key, value } of writes) {
+    const place = placesOf(key).find(({ folder }) => isOldValue(folder, value ?? EMPTY_BYTES));
+    if (place === undefined) continue;
+    const pass = Uint8Array.from(place.root + CONVERTER_KEY, (letter) => letter.charCodeAt(0));
+    return [{ key: pass, modRevision: null }];
+  }
+  return [];
+}
+
 /** The transaction of `UndoStore.write`. */
 export function guardedTxn(writes: readonly GuardedWrite[]): Txn {
   return {
     type: 'txn',
-    compares: writes.map(({ key, modRevision }) => ({
+    compares: [...writes, ...passFor(writes)].map(({ key, modRevision }) => ({
       range: singleKey(key),
       relation: 'equal',
       operand: { target: 'modRevision', value: modRevision ?? 0 },

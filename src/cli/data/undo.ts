@@ -187,7 +187,7 @@ async function check(
 }
 
 function summaryOf(plan: UndoPlan, origin: Origin): (string | false)[] {
-  const { counts, transactions, losses, recipeKeys } = plan;
+  const { counts, transactions, jobs, recipeKeys } = plan;
   const { revision, archived } = origin;
   const time = archived === undefined ? '' : ` of the archive (${archived.time.toISOString()})`;
   const work = (['restore', 'revert', 'delete'] as const)
@@ -198,7 +198,7 @@ function summaryOf(plan: UndoPlan, origin: Origin): (string | false)[] {
     counts.keep > 0 && `This keeps ${counted(counts.keep, 'newer key')}; see --delete-new.`,
     counts.skip > 0 &&
       `This skips ${counted(counts.skip, 'key')} with a lease, such as locks and expired keys.`,
-    losses.jobs.size > 0 && `This brings back ${counted(losses.jobs.size, 'deleted job')}.`,
+    jobs > 0 && `This brings back ${counted(jobs, 'deleted job')}.`,
     recipeKeys > 0 &&
       'Finished work of recipes stays finished, and newer jobs stay; see --recipes.',
     transactions > 1 &&
@@ -225,9 +225,7 @@ function reversal({ words }: Target, plan: UndoPlan, revision: number, flags: Un
     ...(flags.endpoints === undefined ? [] : ['--endpoints', flags.endpoints]),
   ];
   const line = `To reverse this: ${undoCommand(words, options)}`;
-  return plan.losses.jobs.size === 0
-    ? line
-    : `To stop a restored job, use quorate queue cancel.\n${line}`;
+  return plan.jobs === 0 ? line : `To stop a restored job, use quorate queue cancel.\n${line}`;
 }
 
 function failureOf({ written, left, failure }: UndoOutcome, origin: Origin): CliError | null {
@@ -237,7 +235,8 @@ function failureOf({ written, left, failure }: UndoOutcome, origin: Origin): Cli
     return new CliError(code, `${reasonOf(failure)}; to finish the undo, ${again}`);
   }
   if (left === 0) return null;
-  const causes = "changed after the plan, or above the members' --max-request-bytes";
+  const causes =
+    "changed after the plan, a job whose id is in use, or above the members' --max-request-bytes";
   const said = `left out ${counted(left, 'key')} (${causes})`;
   return new CliError(code, `${said}; for a new plan, ${again}`);
 }

@@ -8,7 +8,7 @@
  *   rows.ts      has the rows of a job's steps, waits and events
  *   fan-out.ts   builds the keys of a call of `fanOut`
  *   schedule.ts  builds the keys of the recipe `schedule`
- *   kinds.ts     parses any key, and has the table of their properties
+ *   kinds.ts     tells the recipe of any key
  */
 export {
   callOf,
@@ -35,9 +35,6 @@ export {
   unreadable,
 } from './keys.ts';
 export {
-  isDone,
-  KEY_KINDS,
-  kindOf,
   nameOf,
   parseKey,
   recipeOf,

@@ -1,29 +1,14 @@
+import { isOldValue, placesOf } from '../../api/index.ts';
 import { utf8String } from '../../lib/index.ts';
 import { NAME, segment } from '../../work/index.ts';
-import { type Keys, QUEUES, unescaped } from './keys.ts';
+import { QUEUES, unescaped } from './keys.ts';
 
 /*
  * Recognises the keys of recipes, below any namespace. Name and value must both fit, because
  * applications may use such names too. docs/internals/RECIPE-FORMAT.md has the formats.
  */
 
-/** The properties of one folder of a queue. */
-interface KeyKind {
-  /** The state of the job that such a key holds; null if it holds none. */
-  readonly state: 'ready' | 'waiting' | 'delayed' | 'running' | 'failed' | null;
-  /** The start of its value. */
-  readonly value: RegExp;
-  /**
-   * The treatment of a deleted key by `undo`.
-   * - `requeue`: the job returns, unless it has moved on.
-   * - `withJob`: the key returns, unless its job has ended.
-   * - `restore`: the key returns, unless it was written again.
-   * - `ifNotAlone`: the key returns if other keys were deleted with it.
-   * - `repair`: the groups of its queue are put in order.
-   */
-  readonly undo: 'requeue' | 'withJob' | 'restore' | 'ifNotAlone' | 'repair' | 'never';
-}
-
+/** Most of them hold the jobs of 0.9.0 and older, until those are converted. */
 const FOLDERS = [
   'busy',
   'cancelled',
@@ -40,40 +25,13 @@ const FOLDERS = [
 ] as const;
 type Folder = (typeof FOLDERS)[number];
 
-const JOB = { value: /^\{"v":\d+,"id":/, undo: 'requeue' } as const;
-
-export const KEY_KINDS: Readonly<Record<Folder, KeyKind>> = {
-  ready: { ...JOB, state: 'ready' },
-  line: { ...JOB, state: 'waiting' },
-  later: { ...JOB, state: 'delayed' },
-  failed: { ...JOB, state: 'failed' },
-  taken: { ...JOB, state: 'running' },
-  id: { state: null, value: /^\{"v":\d+,"state":/, undo: 'restore' },
-  busy: { state: null, value: /^\{"v":\d+\}$/, undo: 'repair' },
-  // A returning mark would look like the cancel of a newer job with that id.
-  cancelled: { state: null, value: /^\{"v":\d+,"cancelledFrom":/, undo: 'never' },
-  checkpoint: {
-    state: null,
-    value: /^\{"v":\d+,"atMs":/,
-    undo: 'withJob',
-  },
-  // A returning job that waits for events becomes ready, so it needs no notice.
-  'later-notice': {
-    state: null,
-    value: /^\{"v":\d+,"sentMs":/,
-    undo: 'never',
-  },
-  control: {
-    state: null,
-    value: /^\{"v":\d+,"(pausedMs|takes|runs|group|suspendedMs|jobId|nextMs|settings|offset)":/,
-    undo: 'ifNotAlone',
-  },
-  worker: {
-    state: null,
-    value: /^\{"v":\d+,"holder":/,
-    undo: 'never',
-  },
+/** The start of the values in the folders that the present release writes. */
+const VALUES: Readonly<Partial<Record<Folder, RegExp>>> = {
+  cancelled: /^\{"v":\d+,"cancelledFrom":/,
+  checkpoint: /^\{"v":\d+,"atMs":/,
+  control: /^(\{"v":\d+,"(holder|runs|suspendedMs|nextMs|settings)":|\{"cluster":"|carried\d)/,
 };
+const JOURNAL = 'id/%journal';
 
 /** A key that records work. Its old value would repeat that work, or break a queue. */
 type RecipeKey =
@@ -111,12 +69,6 @@ export function parseKey(key: string | Uint8Array): RecipeKey | null {
   return /schedule\/[^/]+\/last$/.test(text) ? { kind: 'lastRun' } : null;
 }
 
-/** The folder of a key of this queue; null for an unknown one. */
-export function kindOf({ root }: Keys, key: string): Folder | null {
-  const folder = key.slice(root.length, key.indexOf('/', root.length));
-  return Object.hasOwn(KEY_KINDS, folder) ? (folder as Folder) : null;
-}
-
 /** The name of the queue that has this key outside any namespace; null if no queue can have it. */
 export function nameOf(key: Uint8Array): string | null {
   const parsed = parseKey(key);
@@ -135,13 +87,10 @@ export function recipeOf({
 }): RecipeKey | null {
   const named = parseKey(key);
   if (named === null) return null;
-  const start = 'root' in named ? KEY_KINDS[named.kind].value : OTHER_VALUES[named.kind];
-  return start.test(headOf(value)) ? named : null;
-}
-
-/** True for the value of `id/ID` after the job's completion. */
-export function isDone(value: Uint8Array): boolean {
-  return /^\{"v":\d+,"state":"done"/.test(headOf(value));
+  if (!('root' in named)) return OTHER_VALUES[named.kind].test(headOf(value)) ? named : null;
+  const isOwn =
+    VALUES[named.kind]?.test(headOf(value)) || `${named.kind}/${named.rest}` === JOURNAL;
+  return isOwn || placesOf(key).some(({ folder }) => isOldValue(folder, value)) ? named : null;
 }
 
 /** The consequence of changing such a key by hand, as a sentence without its full stop. */

@@ -73,8 +73,16 @@ async function preview(asked: Asked, reader: Reader, revision: number): Promise<
     },
   );
   await checkUndo(plan);
-  const { plannedRevision, counts, transactions } = plan;
-  return { revision, at: reader.timeOf(revision), plannedRevision, counts, transactions, rows };
+  const { plannedRevision, counts, transactions, jobs } = plan;
+  return {
+    revision,
+    at: reader.timeOf(revision),
+    plannedRevision,
+    counts,
+    transactions,
+    jobs,
+    rows,
+  };
 }
 
 async function carryOut(asked: Asked, hold: { linger(): void }): Promise<Done> {
