@@ -34,7 +34,7 @@ import {
 import { isNewestCursor } from './admin/pages.ts';
 import { followMethods } from './follow/methods.ts';
 import { type JobStatus, Keys } from './format/index.ts';
-import { converting } from './migration/index.ts';
+import { converting, openQueue } from './migration/index.ts';
 import { AddSource } from './producer/add-source.ts';
 import { type AddOptions, refuseIgnored } from './producer/options.ts';
 import type { AddOutcome } from './producer/producer.ts';
@@ -315,6 +315,7 @@ export function queue(owner: Clerk, name: string, options: QueueOptions = {}): Q
       checkDeduplication(`${keys.what}: schedule`, spec);
       const given = [defaults, spec].flatMap(Object.entries);
       const whole = Object.fromEntries(given.filter(([, value]) => value !== undefined));
+      await openQueue(context, keys, {});
       return await upsertSchedule(clerk, keys, id, whole);
     },
     async result(id, given = {}) {

@@ -4,7 +4,7 @@ import { Clerk } from '../../src/client/index.ts';
 import { etcdChannels } from '../../src/client/on-etcd/index.ts';
 import { systemClock, systemRandom } from '../../src/io/index.ts';
 import { requireTools } from '../../src/io/testing/tools.ts';
-import { queue, semaphore } from '../../src/recipes/index.ts';
+import { semaphore } from '../../src/recipes/index.ts';
 import { CELLS, runCell } from '../holding/table.ts';
 import { RealEtcd } from './real-etcd.ts';
 
@@ -70,15 +70,4 @@ test.each([14, 25])('%i callers use all of ten permits, and no more', async (len
     ends.shift()?.();
   }
   await Promise.all(calls);
-});
-
-test('delayed jobs that exceed a request together all run', async () => {
-  await using clerk = await connect();
-  const [jobs, stop] = [queue(clerk, 'large'), new AbortController()];
-  for (let n = 0; n < 8; n++) await jobs.add('x'.repeat(250_000), { delayMs: 3_600_000 });
-  const now = Date.now;
-  using _later = vi.spyOn(Date, 'now').mockImplementation(() => now() + 3_600_000);
-  let runs = 0;
-  await jobs.work(() => ++runs === 8 && stop.abort(), { signal: stop.signal });
-  expect(await jobs.counts()).toMatchObject({ delayed: 0, ready: 0, failed: 0 });
 });

@@ -1,60 +1,86 @@
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { execFile } from 'node:child_process';
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { scratch } from '../../src/backup/testing/rig.ts';
 import { Clerk } from '../../src/client/index.ts';
 import { requireTools } from '../../src/io/testing/tools.ts';
-import { queue } from '../../src/recipes/index.ts';
-import { installProgram, TEST_MS } from '../examples/application.ts';
-import { followingSuite } from '../recipes/following/suite.ts';
-import { optionsSuite } from '../recipes/options-suite.ts';
-import { controlSuite } from '../recipes/queue-control-suite.ts';
-import { faultWorkers, ROUNDS } from '../recipes/queue-faults.ts';
-import { queueSuite } from '../recipes/queue-suite.ts';
-import { stepsSuite } from '../recipes/steps-suite.ts';
+import { type JobHandler, type Queue, queue } from '../../src/recipes/index.ts';
+import { restoreMember, startServer } from '../../src/server/index.ts';
+import { buildReleased } from '../upgrade/released-build.ts';
 import { RealEtcd } from './real-etcd.ts';
 
-requireTools('etcd', 'etcdctl');
+requireTools('etcd', 'etcdctl', 'git', 'tar');
+
+/** The last release whose queue runs on etcd. */
+const RELEASE = '4ce1d6c';
+const ANY = ['http://127.0.0.1:0'];
 
 let etcd: RealEtcd;
-let clerk: Clerk;
-let count = 0;
 
 beforeAll(async () => {
   etcd = await RealEtcd.start(null, { logger: 'zap' });
-  clerk = await Clerk.connect({ endpoints: etcd.address, store: 'etcd', requestTimeoutMs: 60_000 });
 });
 
-afterAll(async () => {
-  await clerk.close();
-  await etcd.stop();
+afterAll(() => etcd.stop());
+
+const onEtcd = () =>
+  ({ endpoints: etcd.address, store: 'etcd', requestTimeoutMs: 60_000 }) as const;
+
+test('a queue on etcd is refused in one line', async () => {
+  await using clerk = await Clerk.connect(onEtcd());
+  const jobs = queue(clerk, 'refused');
+  for (const call of [
+    () => jobs.add(1),
+    () => clerk.atomically((tx) => jobs.add(1, { tx })),
+    () => jobs.work(() => 1),
+    () => jobs.counts(),
+    () => jobs.result('a'),
+    () => jobs.schedule('s', { everyMs: 60_000 }),
+  ])
+    await expect(call()).rejects.toThrow(/^.*a queue needs a Quorate cluster.*$/);
+  expect((await clerk.range({ prefix: 'queue/' })).count).toBe(0);
 });
 
-for (const suite of [queueSuite, controlSuite, stepsSuite, optionsSuite, followingSuite])
-  suite(() => clerk.within(`test-${++count}/`));
+test('the jobs that 0.9.0 has left in etcd finish on Quorate', async () => {
+  const directory = scratch();
+  const released = createRequire(await buildReleased(RELEASE, directory));
+  const oldClerk: Clerk = await released('../client/index.js').Clerk.connect(onEtcd());
+  onTestFinished(() => oldClerk.close());
+  const old: Queue = released('../recipes/index.js').queue(oldClerk.within('app/'), 'q');
+  let charges = 0;
+  const handler: JobHandler = async ({ data }, { step, waitFor }) =>
+    data === 'flow' ? [await step('charge', () => ++charges), await waitFor('paid')] : data;
+  const stop = new AbortController();
+  const working = old.work(handler, { signal: stop.signal });
+  for (const id of ['done', 'flow']) await old.add(id, { id });
+  await expect.poll(() => old.counts()).toMatchObject({ delayed: 1, running: 0 });
+  stop.abort();
+  await working;
+  for (const id of ['first', 'second']) await old.add(id, { id, group: 'g' });
 
-test('a given id stays for a day, until the ids of its queue seem to fill 128 MiB', async () => {
-  const own = clerk.within('kept/');
-  const jobs = queue(own, 'q');
-  const hoursOf = async (id: string): Promise<number> => {
-    const stop = new AbortController();
-    await jobs.add(1, { id });
-    await jobs.work(() => stop.abort(), { signal: stop.signal });
-    const lease = (await own.getEntry(`queue/q/id/${id}`))?.lease ?? 0n;
-    return Math.floor(Number((await own.leases.timeToLive(lease))?.remainingMs) / 3_500_000);
-  };
-  const done = (id: string, bytes: number) => {
-    const status = { v: 1, state: 'done', attempts: 1, result: 'x'.repeat(bytes) };
-    return { put: `queue/q/id/${id}`, value: JSON.stringify(status) };
-  };
-  expect(await hoursOf('with room')).toBeGreaterThanOrEqual(24);
-  // The estimate takes the size of the first results for all.
-  for (let at = 0; at < 16; at++) await own.txn({ success: [done(`a${at}`, 200_000)] });
-  for (let page = 0; page < 7; page++)
-    await own.txn({ success: Array.from({ length: 100 }, (_, at) => done(`b${page}-${at}`, 0)) });
-  expect(await hoursOf('without room')).toBe(0);
-});
-
-test('jobs commit once and in order under kill -9 and SIGSTOP', {
-  timeout: ROUNDS * TEST_MS,
-}, async () => {
-  const { runAt } = await installProgram('test/recipes/queue-worker.js');
-  await faultWorkers(clerk, () => runAt([etcd.address], 'etcd'));
+  const file = join(directory, 'etcd.db');
+  await promisify(execFile)('etcdctl', ['--endpoints', etcd.address, 'snapshot', 'save', file]);
+  const member = { name: 'r', initialAdvertisePeerUrls: ['http://127.0.0.1:2380'] };
+  const dataDir = join(directory, 'r');
+  await restoreMember({ file, member: { ...member, dataDir } });
+  const server = await startServer({
+    ...member,
+    dataDir,
+    listenPeerUrls: ANY,
+    listenClientUrls: ANY,
+  });
+  onTestFinished(() => server.close());
+  await using clerk = await Clerk.connect({ endpoints: server.clientUrls });
+  const jobs = queue(clerk.within('app/'), 'q');
+  const end = new AbortController();
+  const resumed = jobs.work(handler, { signal: end.signal });
+  await expect.poll(() => jobs.send('flow', 'paid', 7)).toMatchObject({ sent: true });
+  const results = await Promise.all(
+    ['done', 'flow', 'first', 'second'].map((id) => jobs.result(id)),
+  );
+  expect(results).toEqual(['done', [1, 7], 'first', 'second']);
+  end.abort();
+  await resumed;
 });

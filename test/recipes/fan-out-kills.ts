@@ -1,6 +1,6 @@
 import { expect, vi } from 'vitest';
 import { queue } from '../../src/recipes/index.ts';
-import { type Instance, installProgram, startApplication, until } from '../examples/application.ts';
+import { type Instance, startApplication, until } from '../examples/application.ts';
 
 const WORKER = 'test/recipes/fan-out-worker.js';
 const CALLS = 40;
@@ -9,8 +9,6 @@ interface Plan {
   readonly children: number;
   readonly kills: number;
   readonly timeoutMs: number;
-  /** The `quorate` command of a release. One of its workers then does the queue's upkeep. */
-  readonly released?: string;
 }
 
 function reportsOf({ lines }: Instance): { what: string; parts: number; rssKiB: number }[] {
@@ -18,18 +16,11 @@ function reportsOf({ lines }: Instance): { what: string; parts: number; rssKiB: 
 }
 
 /** Runs a parent of each kind. It kills their worker at even steps of progress, and once the member. */
-export async function fanOutThroughKills({
-  children,
-  kills,
-  timeoutMs,
-  released,
-}: Plan): Promise<void> {
+export async function fanOutThroughKills({ children, kills, timeoutMs }: Plan): Promise<void> {
   const { cluster, clerk, run, killLeader } = await startApplication(WORKER, 1);
   const jobs = queue(clerk, 'q');
   const count = async (prefix: string) =>
     (await clerk.range({ prefix }, { countOnly: true })).count;
-  const old = released && (await installProgram(WORKER, released)).runAt(cluster.endpoints);
-  if (old) await until(async () => (await jobs.counts()).workers === 1);
   const workers = [run()];
   await jobs.add(children, { id: 'wide', name: 'wide' });
   await jobs.add(CALLS, { id: 'calls', name: 'calls' });
@@ -38,17 +29,14 @@ export async function fanOutThroughKills({
     await vi.waitUntil(() => clerk.get(key), { timeout: timeoutMs, interval: 20 });
     await workers.at(-1)?.kill();
     workers.push(run());
-    if (kill === 1 && !old) await cluster.restart(await killLeader());
+    if (kill === 1) await cluster.restart(await killLeader());
   }
   for (const id of ['wide', 'calls']) expect(await jobs.result(id)).toEqual([[7, 'planned']]);
 
   let once = 0;
   for await (const { value } of clerk.scan({ prefix: 'commits/' })) if (value === 'x') once++;
   expect([once, await count('queue/q/checkpoint/')]).toEqual([children + CALLS - 2, 0]);
-  if (old) await until(() => reportsOf(old).some(({ parts }) => parts > 0));
-  // The released worker can be the one that finishes the parent.
-  const all = old ? [old, ...workers] : workers;
-  await until(() => all.flatMap(reportsOf).some(({ what }) => what === 'results'));
+  await until(() => workers.flatMap(reportsOf).some(({ what }) => what === 'results'));
   const reports = workers.flatMap(reportsOf);
   const peakMiB = Math.ceil(Math.max(...reports.map(({ rssKiB }) => rssKiB)) / 1_024);
   const runs = reports.filter(({ what }) => what === 'parent').length;

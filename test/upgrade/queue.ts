@@ -1,98 +1,186 @@
 import { createRequire } from 'node:module';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished } from 'vitest';
+import { ProcessCluster } from '../../src/cli/cluster/index.ts';
 import { Clerk } from '../../src/client/index.ts';
-import { type JobHandler, type Queue, queue } from '../../src/recipes/index.ts';
-import { startServer } from '../../src/server/index.ts';
-import { audit, type Tried, type Wish } from '../recipes/queue-audit.ts';
-import { start } from '../recipes/queue-suite.ts';
-import { untilDelayed } from '../recipes/steps-suite.ts';
+import { SEED, sized } from '../../src/io/testing/variables.ts';
+import { Prng } from '../../src/lib/index.ts';
+import * as recipes from '../../src/recipes/index.ts';
+import { installProgram, until } from '../examples/application.ts';
+import { type Builds, MixedBuild } from './mixed-build.ts';
 
-const JOBS = 120;
+const WORKER = 'test/upgrade/queue-worker.js';
+const MEMBERS = ['m1', 'm2', 'm3'];
+const BACKLOG = sized({ quick: 8_000, full: 50_000 });
+const FLOWS = Array.from({ length: 10 }, (_, at) => `flow-${at}`);
+const UPGRADE = 'upgrade this program';
 
-/** Both builds add, fail and finish each other's jobs. `main` is the released `quorate` command. */
-export async function shareQueue(main: string): Promise<void> {
-  const released = createRequire(main);
-  const urls = ['http://127.0.0.1:0'];
-  const server = await startServer({
-    dataDir: { memory: true },
-    listenClientUrls: urls,
-    listenPeerUrls: urls,
-  });
-  onTestFinished(() => server.close());
-  const options = { endpoints: server.clientUrls, requestTimeoutMs: 60_000 };
-  const clerk = await Clerk.connect(options);
+/** Adds jobs through the released build, until it is refused. */
+class OldProducer {
+  /** The acknowledged jobs, by the key to which they append their ids, in order. */
+  readonly logs = new Map<string, string[]>();
+  readonly #jobs: recipes.Queue;
+  #count = 0;
+
+  constructor(jobs: recipes.Queue) {
+    this.#jobs = jobs;
+  }
+
+  async add(): Promise<void> {
+    const at = this.#count++;
+    const [id, group] = [`j${at}`, at % 3 === 0 ? `g${at % 40}` : null];
+    const lanes = at % 3 === 1 && { group: `lanes-${id.length}`, groupConcurrency: 3 };
+    const options = group === null ? lanes || { delayMs: at % 7 } : { group };
+    await this.#jobs.add({ failsOnce: at % 100 === 0 }, { id, ...options });
+    const key = `log/${group ?? (lanes ? lanes.group : id)}`;
+    this.logs.getOrInsert(key, []).push(id);
+  }
+
+  /** Resolves with the error that has ended it. */
+  async run(): Promise<unknown> {
+    try {
+      for (;;) await this.add().then(() => sleep(5));
+    } catch (error) {
+      return error;
+    }
+  }
+}
+
+/**
+ * Released programs work while the members roll. Then their worker dies, and workers of this build
+ * are killed again and again while they convert the backlog.
+ */
+export async function migrateThroughKills(builds: Builds, directory: string): Promise<void> {
+  const mixed = new MixedBuild(directory, builds);
+  for (const member of MEMBERS) mixed.use(member, 'released');
+  const command = [process.execPath, mixed.main, 'serve'];
+  await using cluster = await ProcessCluster.start({ command, directory });
+  const { endpoints } = cluster;
+  const released = createRequire(builds.released);
+  const old: typeof recipes = released('../recipes/index.js');
+  const options = { endpoints, requestTimeoutMs: 60_000 };
+  await using clerk = await Clerk.connect(options);
   const oldClerk: Clerk = await released('../client/index.js').Clerk.connect(options);
-  for (const each of [clerk, oldClerk]) onTestFinished(() => each.close());
-  const present = queue<Wish>(clerk, 'q');
-  const old: Queue<Wish> = released('../recipes/index.js').queue(oldClerk, 'q');
-  expect(released('../recipes/index.js').queue).not.toBe(queue);
+  onTestFinished(() => oldClerk.close());
+  const oldProgram = await installProgram(WORKER, builds.released);
+  const program = await installProgram(WORKER, builds.present);
+  const [jobs, flows] = [recipes.queue(clerk, 'q'), recipes.queue(clerk, 'flows')];
+  const [oldJobs, oldFlows] = [old.queue(oldClerk, 'q'), old.queue(oldClerk, 'flows')];
 
-  const tried: Tried[] = [];
-  for (let at = 0; at < JOBS; at++) {
-    const [id, group, isOld] = [`${at}`, at % 7 < 3 ? null : `g${at % 7}`, at % 2 === 0];
-    const data = { hasChild: at % 5 === 0, failsOnce: at % 3 === 0 };
-    const timing = { delayMs: at % 5, ...(!isOld && { priority: at }) };
-    await (isOld ? old : present).add(data, { id, ...(group === null ? timing : { group }) });
-    expect(await old.status(id)).toMatchObject({ state: 'pending' });
-    tried.push({ id, group, data, beganAt: at, endedAt: at });
+  const oldWorker = oldProgram.runAt(endpoints, 'q', 'flows');
+  const producer = new OldProducer(oldJobs);
+  const producing = producer.run();
+  for (const id of FLOWS) await oldFlows.add(null, { id });
+  const early = program.runAt(endpoints, 'q');
+  for (const member of MEMBERS) {
+    for (const call of [() => jobs.add({}), () => jobs.counts()])
+      await expect(call()).rejects.toThrow('upgrade all members');
+    await cluster.kill(member);
+    mixed.use(member, 'present');
+    await cluster.restart(member);
   }
-  const users = new Set<Queue<Wish>>();
-  const stops = [old, present].map((jobs) => {
-    const handler: JobHandler<Wish> = async ({ id, group, data, attempt }, { tx }) => {
-      users.add(jobs);
-      await expect.poll(() => users.size, { timeout: 60_000 }).toBe(2);
-      if (data.hasChild) await jobs.add({}, { tx, id: `${id}.child`, ...(group && { group }) });
-      tx.append(`log/${group ?? id}`, `${id} `);
-      if (data.failsOnce && attempt === 1) throw new Error('planned');
-    };
-    return start(jobs, handler, { concurrency: 3, ...(jobs === present && { prefetch: true }) });
-  });
-  await Promise.all(
-    tried
-      .filter((_, at) => at % 11 === 0)
-      .map(async (job) => {
-        job.cancel = await present.cancel(job.id);
-      }),
-  );
-  for (const { id, data } of tried.filter(({ cancel }) => cancel !== true)) {
-    await old.result(id);
-    if (data.hasChild) await present.result(`${id}.child`);
+  await expect.poll(() => jobs.counts().catch(String)).toContain('has a worker of quorate 0.9.0');
+  await expect(jobs.add({})).rejects.toThrow('has a worker of quorate 0.9.0');
+  expect(early.lines).toEqual([expect.stringContaining('a worker waits')]);
+  expect(await early.kill()).toBe('SIGKILL');
+
+  await until(async () => (await oldFlows.counts()).delayed === FLOWS.length);
+  const { revision } = await clerk.put('before', 'the seal');
+  const listeners = [oldFlows.result('flow-0'), drain(await old.watchJobs(oldFlows))];
+  const refusals = Promise.all(listeners.map((each) => each.catch(String)));
+  const backlog = Array.from({ length: BACKLOG }, () => producer.add());
+  await backlog[BACKLOG / 20];
+  await oldWorker.kill();
+  await Promise.all(backlog);
+  await oldFlows.send('flow-1', 'paid', 'early');
+
+  const kills = await killConverters(clerk, () => program.runAt(endpoints, 'q'), cluster);
+  expect(kills).toBeGreaterThan(2);
+  expect(String(await producing)).toContain(UPGRADE);
+  expect(await refusals).toEqual(listeners.map(() => expect.stringContaining(UPGRADE)));
+  await expectRefusals(oldFlows);
+
+  for (const _ of [1, 2]) program.runAt(endpoints, 'q', 'flows', 'parts');
+  for (const id of FLOWS) {
+    await flows.send(id, 'paid', 'late');
+    expect(await flows.result(id)).toEqual([true, id === 'flow-1' ? 'early' : 'late', [2, 4]]);
+    expect(await clerk.get(`steps/${id}`)).toBe('a');
   }
-  for (const stop of stops) await stop();
-  expect(await audit(clerk, tried)).toBeGreaterThan(JOBS);
-  await waitBeside(
-    queue(clerk, 'w', { keepHistory: true }),
-    released('../recipes/index.js').queue(oldClerk, 'w'),
-  );
-  await shareSeparateData(queue(clerk, 's'), released('../recipes/index.js').queue(oldClerk, 's'));
+  await expectRefusals(oldJobs);
+  await expectLogs(clerk, producer.logs);
+  for await (const { changes } of await recipes.watchJobs(flows, { fromRevision: revision })) {
+    expect(changes.filter(({ status }) => status === null)).toEqual([]);
+    if (changes.some(({ id, status }) => id === FLOWS.at(-1) && status?.state === 'done')) break;
+  }
 }
 
-/** A released worker finds the data that this build has stored apart. */
-async function shareSeparateData(present: Queue, old: Queue): Promise<void> {
-  const large = 'x'.repeat(5_000);
-  await old.add(large, { id: 'a' });
-  const later: JobHandler = (_, { retryAfter }) => Promise.reject(retryAfter(3_600_000));
-  const stop = start(present, later);
-  await untilDelayed(present, 'a');
-  await stop();
-  await present.reschedule('a', 0);
-  start(old, ({ data }) => data);
-  expect(await present.result('a')).toBe(large);
+async function drain(batches: AsyncIterable<unknown>): Promise<void> {
+  for await (const _ of batches);
 }
 
-/** A released worker goes on with jobs that have waited for events under this build. */
-async function waitBeside(present: Queue, old: Queue): Promise<void> {
-  const handler: JobHandler = async (_, { step, waitFor }) => [
-    await step('charge', () => 1),
-    await waitFor('paid'),
-  ];
-  const stop = start(present, handler);
-  await old.add(null, { id: 'a', group: 'g' });
-  await present.add(null, { id: 'b' });
-  for (const id of 'ab') await untilDelayed(present, id);
-  await stop();
-  await present.send('a', 'paid', 'a');
-  start(old, handler);
-  await present.send('b', 'paid', 'b');
-  for (const id of 'ab') expect(await present.result(id)).toEqual([1, id]);
+/** Kills workers soon after each progress, and the leader once. Returns the number of rounds. */
+async function killConverters(
+  clerk: Clerk,
+  start: () => { kill(): Promise<unknown> },
+  cluster: ProcessCluster,
+): Promise<number> {
+  const prng = new Prng(SEED);
+  const span = { from: 'queue/q/id/&', to: 'queue/q/worker/' };
+  const left = async () => (await clerk.range(span, { countOnly: true })).count;
+  for (let kills = 0; ; kills++) {
+    const before = await left();
+    if (before === 0) return kills;
+    const workers = Array.from({ length: 1 + prng.below(3) }, start);
+    await until(async () => (await left()) < Math.max(1, before - BACKLOG / 8));
+    await sleep(prng.below(30));
+    const leader = kills === 1 ? await cluster.leader() : null;
+    if (leader !== null) await cluster.kill(leader);
+    await Promise.all(workers.map((worker) => worker.kill()));
+    if (leader !== null) await cluster.restart(leader);
+  }
+}
+
+async function expectRefusals(old: recipes.Queue): Promise<void> {
+  const id = 'flow-0';
+  const calls = {
+    add: () => old.add(1),
+    deduplicated: () => old.add(1, { deduplication: { id } }),
+    status: () => old.status(id),
+    result: () => old.result(id),
+    inspect: () => old.inspect(id),
+    send: () => old.send(id, 'paid'),
+    cancel: () => old.cancel(id),
+    retry: () => old.retry(id),
+    retryAll: () => old.retryAll(),
+    discard: () => old.discard(id),
+    reschedule: () => old.reschedule(id, 0),
+    counts: () => old.counts(),
+    list: () => old.list('ready'),
+    failed: () => old.failed(),
+    pause: () => old.pause(),
+    resume: () => old.resume(),
+    work: () => old.work(() => 1),
+    limited: () => old.work(() => 1, { globalConcurrency: 1 }),
+  };
+  for (const [name, call] of Object.entries(calls))
+    await expect.soft(call(), name).rejects.toThrow(UPGRADE);
+}
+
+/** Each acknowledged job has committed once, and those of an ordered group in order. */
+async function expectLogs(clerk: Clerk, wanted: ReadonlyMap<string, string[]>): Promise<void> {
+  const jobs = recipes.queue(clerk, 'q');
+  const isDrained = async () => {
+    const { ready, waiting, delayed, running } = await jobs.counts();
+    return ready + waiting + delayed + running === 0;
+  };
+  await expect.poll(isDrained, { timeout: 300_000, interval: 200 }).toBe(true);
+  const found = new Map<string, string[]>();
+  for await (const { key, value } of clerk.scan({ prefix: 'log/' }))
+    found.set(key, value.trim().split(' '));
+  const byAdd = (a: string, b: string): number => Number(a.slice(1)) - Number(b.slice(1));
+  for (const [key, ids] of wanted) {
+    const log = found.get(key) ?? [];
+    expect(key.startsWith('log/g') ? log : log.toSorted(byAdd), key).toEqual(ids.toSorted(byAdd));
+  }
+  expect(found.size).toBe(wanted.size);
 }

@@ -12,15 +12,13 @@ import { Prng } from '../../src/lib/index.ts';
 import { VERSION } from '../../src/server/base/version.ts';
 import { runCampaign } from '../kill/campaign.ts';
 import { sleep, type World } from '../kill/world.ts';
-import { fanOutThroughKills } from '../recipes/fan-out-kills.ts';
 import { LAST_RELEASE } from '../released/releases.ts';
 import { runRealShop } from '../shop/real.ts';
 import { compactAcrossUpgrade } from './compaction.ts';
 import { ExpiringLoad } from './expiring-load.ts';
-import { shareGeneratedJobs } from './generated-jobs.ts';
 import { shareLocks } from './locks.ts';
 import { type BuildName, type Builds, MixedBuild } from './mixed-build.ts';
-import { shareQueue } from './queue.ts';
+import { migrateThroughKills } from './queue.ts';
 import { buildReleased, copyPresent } from './released-build.ts';
 import { changeMixedReplicas } from './replicas.ts';
 import { StateComparison } from './state-comparison.ts';
@@ -67,17 +65,11 @@ test('the shop keeps its promises through an upgrade', { timeout: 400_000 }, () 
   runRealShop(builds),
 );
 
-test('workers and producers share a queue with released ones', { timeout: 120_000 }, () =>
-  shareQueue(builds.released),
+test('a migration of queues beside released programs survives kills', { timeout: 900_000 }, () =>
+  migrateThroughKills(builds, join(directory, 'queues')),
 );
 
 test('recipes share their locks with released ones', () => shareLocks(builds.released));
-
-test('generated jobs run beside released workers', () => shareGeneratedJobs(builds.released));
-
-test('wide parents run beside a released worker', { timeout: 180_000 }, () =>
-  fanOutThroughKills({ children: 1_000, kills: 1, timeoutMs: 180_000, released: builds.released }),
-);
 
 test('long compactions agree with those of released members', { timeout: 300_000 }, () =>
   compactAcrossUpgrade(builds, join(directory, 'compaction'), LAST_RELEASE.level),

@@ -76,5 +76,5 @@ export function refusalOf(error: unknown): ErrorResult {
 /** The moves of a queue need log time, a leader's ticks and the ends of leases. */
 export function noQueues(): KvError {
   const said = 'a queue needs a Quorate cluster, and this store is etcd';
-  return new KvError('INVALID_ARGUMENT', `${said}: move its jobs with quorate export and import`);
+  return new KvError('INVALID_ARGUMENT', `${said}: move its data with quorate snapshot restore`);
 }

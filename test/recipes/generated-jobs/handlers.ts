@@ -2,14 +2,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { KvError } from '../../../src/api/index.ts';
 import type { Clerk } from '../../../src/client/index.ts';
 import { onAbort } from '../../../src/io/index.ts';
-import type {
-  Job,
-  JobOptions,
-  JobRun,
-  queue,
-  semaphore,
-  withLock,
-} from '../../../src/recipes/index.ts';
+import type { Job, JobOptions, JobRun } from '../../../src/recipes/index.ts';
+import { semaphore, withLock } from '../../../src/recipes/index.ts';
 import type { Abort, Log, Process, Span } from './log.ts';
 import type { JobData, Part, Scenario, Service } from './scenario.ts';
 
@@ -28,18 +22,10 @@ export interface Outside {
   readonly beginOutage: (ms: number) => void;
 }
 
-/** The functions of one release. */
-export interface Recipes {
-  readonly queue: typeof queue;
-  readonly semaphore: typeof semaphore;
-  readonly withLock: typeof withLock;
-}
-
 interface Place {
   readonly outside: Outside;
   readonly process: Process;
   readonly clerk: Clerk;
-  readonly recipes: Recipes;
 }
 
 type PartOf<T> = Part & { readonly type: T };
@@ -49,16 +35,14 @@ export class HandlerRun {
   readonly #outside: Outside;
   readonly #process: Process;
   readonly #clerk: Clerk;
-  readonly #recipes: Recipes;
   readonly #job: Job<JobData>;
   readonly #tools: JobRun;
   #run: Span | null = null;
 
-  constructor({ outside, process, clerk, recipes }: Place, job: Job<JobData>, tools: JobRun) {
+  constructor({ outside, process, clerk }: Place, job: Job<JobData>, tools: JobRun) {
     this.#outside = outside;
     this.#process = process;
     this.#clerk = clerk;
-    this.#recipes = recipes;
     this.#job = job;
     this.#tools = tools;
   }
@@ -172,12 +156,7 @@ export class HandlerRun {
     const pay = () => this.#step(`${prefix}pay`, service);
     if (outside === 'read') await this.#read(`${prefix}account`, readMs);
     if (outside !== 'permit') await pay();
-    else
-      await this.#holding(
-        'permit',
-        (work) => this.#recipes.semaphore(this.#clerk, 'bank', work, BANK),
-        pay,
-      );
+    else await this.#holding('permit', (work) => semaphore(this.#clerk, 'bank', work, BANK), pay);
   }
 
   async #question({ readMs, service }: PartOf<'question'>, prefix: string): Promise<void> {
@@ -199,11 +178,7 @@ export class HandlerRun {
     const steps = async (): Promise<void> => {
       for (const [at, each] of services.entries()) await this.#step(`${prefix}locked-${at}`, each);
     };
-    return this.#holding(
-      'section',
-      (work) => this.#recipes.withLock(this.#clerk, 'invoices', work),
-      steps,
-    );
+    return this.#holding('section', (work) => withLock(this.#clerk, 'invoices', work), steps);
   }
 
   async #child({ handler, isCaught }: PartOf<'child'>, name: string): Promise<void> {
@@ -220,7 +195,7 @@ export class HandlerRun {
   #outage({ waitMs, outageMs }: PartOf<'outage'>, name: string): Promise<unknown> {
     const reserve = () => {
       this.#outside.beginOutage(outageMs);
-      return this.#recipes.withLock(this.#clerk, `stock/${this.#job.data.name}`, () => 'reserved', {
+      return withLock(this.#clerk, `stock/${this.#job.data.name}`, () => 'reserved', {
         waitMs,
       });
     };

@@ -1,14 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { KvError } from '../../../src/api/index.ts';
 import type { Clerk } from '../../../src/client/index.ts';
-import {
-  type JobHandler,
-  type Queue,
-  queue,
-  semaphore,
-  withLock,
-} from '../../../src/recipes/index.ts';
-import { HandlerRun, jobOptionsOf, type Outside, type Recipes } from './handlers.ts';
+import { type JobHandler, type Queue, queue } from '../../../src/recipes/index.ts';
+import { HandlerRun, jobOptionsOf, type Outside } from './handlers.ts';
 import { Log, type Process } from './log.ts';
 import { observedMoves } from './observed-moves.ts';
 import type { Action, Edit, JobData, PlannedJob, Scenario } from './scenario.ts';
@@ -30,8 +24,6 @@ const OTHER_POLICY = { attempts: 50, backoffMs: 100_000, backoffMsMax: 100_000 }
 /** The connection of one process. */
 export interface Link {
   readonly clerk: Clerk;
-  /** Those of the clerk's release. Default: those of this build. */
-  readonly recipes?: Recipes;
   /** The store hears nothing more of this process. */
   cut(): void;
 }
@@ -260,8 +252,8 @@ class Play implements Outside {
       isKilled: false,
     };
     log.processes.push(process);
-    const { clerk, recipes = { queue, semaphore, withLock } } = link;
-    const place = { outside: this, process, clerk, recipes };
+    const { clerk } = link;
+    const place = { outside: this, process, clerk };
     const handler: JobHandler<JobData> = (job, tools) =>
       job.data.name === TICK.name
         ? void tools.tx.increment(`ticks-${scenario.seed}/${job.id}`)
@@ -271,16 +263,13 @@ class Play implements Outside {
     );
     const byName = Object.fromEntries(names.map((name) => [name, handler]));
     const { timeoutMs: _, ...untimed } = scenario.options;
-    const working = this.#queueOf(clerk, recipes.queue).work(
-      scenario.names === 'none' ? handler : byName,
-      {
-        ...(scenario.hasOwnPolicies ? { ...untimed, ...OTHER_POLICY } : scenario.options),
-        signal: stopping.signal,
-        // The log has each error already.
-        onError() {},
-        onCompleted: (_result, { data }) => log.completed.push(data.name),
-      },
-    );
+    const working = this.#queueOf(clerk).work(scenario.names === 'none' ? handler : byName, {
+      ...(scenario.hasOwnPolicies ? { ...untimed, ...OTHER_POLICY } : scenario.options),
+      signal: stopping.signal,
+      // The log has each error already.
+      onError() {},
+      onCompleted: (_result, { data }) => log.completed.push(data.name),
+    });
     const ended = this.#guard(
       working.catch((error: unknown) => {
         if (!process.isKilled) throw error;
@@ -309,8 +298,8 @@ class Play implements Outside {
     return worker;
   }
 
-  #queueOf(clerk: Clerk, open = queue): Queue<JobData> {
-    return open(clerk, `jobs-${this.scenario.seed}`, { keepMs: 2 * SCENARIO_MS_MAX });
+  #queueOf(clerk: Clerk): Queue<JobData> {
+    return queue(clerk, `jobs-${this.scenario.seed}`, { keepMs: 2 * SCENARIO_MS_MAX });
   }
 }
 

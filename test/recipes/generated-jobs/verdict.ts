@@ -24,9 +24,9 @@ export async function verdictOf(seed: number): Promise<Verdict> {
 }
 
 /** Only the checks whose `ORACLE/CHECK` fits `chosen` count. */
-export function verdictOn(evidence: Evidence, replay: string, chosen = /^/): Verdict {
+export function verdictOn(evidence: Evidence, replay: string): Verdict {
   const { scenario, log } = evidence;
-  const violations = judge(evidence).filter(({ oracle }) => chosen.test(oracle));
+  const violations = judge(evidence);
   const lines = [
     ...violations.map(({ oracle, job, said }) => `${oracle}: ${job} ${said}`),
     `replay: ${replay}`,
@@ -38,7 +38,3 @@ export function verdictOn(evidence: Evidence, replay: string, chosen = /^/): Ver
   ];
   return { broken: violations.map(({ oracle }) => oracle), report: lines.join('\n') };
 }
-
-/** A busy machine or an older worker can delay anything. These checks need no clock. */
-export const UNTIMED =
-  /^(options|moves|waking\/(stranded|mistakenEvent)|retries\/(repeatedStep|childAfterParent))/;

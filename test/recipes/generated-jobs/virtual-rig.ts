@@ -5,24 +5,16 @@ import { MachineBackend } from '../../../src/client/testing/machine-backend.ts';
 import { type Clock, repeatEvery } from '../../../src/io/index.ts';
 import { withVirtualCluster } from '../../../src/sim/app/index.ts';
 import { FaultyChannels } from '../../holding/faulty-channels.ts';
-import type { Recipes } from './handlers.ts';
 import type { Link, Rig } from './run.ts';
 
 /** Leases end at most so late. */
 const TICK_MS = 500;
 
-/** An earlier release. Every second process runs it. */
-export interface Release {
-  readonly createClerk: typeof createClerk;
-  readonly recipes: Recipes;
-}
-
 /** One state machine without a log, which costs least. The simulator only gives it virtual time. */
-export function withVirtualRig<T>(use: (rig: Rig) => Promise<T>, release?: Release): Promise<T> {
+export function withVirtualRig<T>(use: (rig: Rig) => Promise<T>): Promise<T> {
   return withVirtualCluster(async (virtual) => {
     const { clock, random } = coreOf(virtual.clerk);
     let thawMs = 0;
-    let links = 0;
     const network: Clock = {
       ...guarded(clock, () => true),
       setTimer: (ms, run) => clock.setTimer(ms + Math.max(0, thawMs - clock.nowMs()), run),
@@ -37,9 +29,8 @@ export function withVirtualRig<T>(use: (rig: Rig) => Promise<T>, release?: Relea
         channels.state = 'cut';
         channels.reset();
       };
-      const old = links++ % 2 === 1 ? release : undefined;
-      const clerk = await (old?.createClerk ?? createClerk)({ endpoints: cluster.endpoints }, io);
-      return { clerk, cut, ...(old && { recipes: old.recipes }) };
+      const clerk = await createClerk({ endpoints: cluster.endpoints }, io);
+      return { clerk, cut };
     };
     const freeze = (ms: number): void => {
       thawMs = clock.nowMs() + ms;
