@@ -182,7 +182,7 @@ export function pairVerdictOf(seed: number, chosen: readonly Property[] = ALL): 
   });
 }
 
-export async function pairVerdictOn(
+async function pairVerdictOn(
   clerk: Clerk,
   seed: number,
   chosen: readonly Property[],
