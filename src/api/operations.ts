@@ -142,8 +142,11 @@ const STEPS: {
     data: 'keeps',
     validate: validateReadJobs,
     within: rootWithin,
-    bytes: ({ root, ids, after, group }) =>
-      ids.reduce((sum, id) => sum + id.length, root.length + after.length + group.length),
+    bytes: ({ root, ids, after, group, owner }) =>
+      ids.reduce(
+        (sum, id) => sum + id.length,
+        root.length + after.length + group.length + owner.length,
+      ),
     keys: (step) => [{ effect: 'none', range: rangeOfReadJobs(step), isRead: true }],
     mapValues: same,
   },

@@ -72,7 +72,7 @@ export class VersionWriter {
   /** Writes a new version of a key. `old` is its previous row. */
   write(change: ChangeId, key: Uint8Array, old: Uint8Array | null, version: NewVersion): void {
     const { before, lease, head, tail } = version;
-    const reviveQueue = this.#owners.beforePut(key, version, change.revision);
+    const reviveQueue = this.#owners.beforePut(key, version);
     if (this.#quotas.covers(key)) this.#countBytes(key, version);
     reviveQueue?.();
     this.#leases.move(key, before?.lease ?? null, lease, this.#tables);

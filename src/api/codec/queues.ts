@@ -101,6 +101,7 @@ const MOVE = new OneOf<JobMove>('move of a job', {
   pause: [10, tagged('pause', { isPaused: flag(1) })],
   tick: [11, tagged('tick', { wallMs: uint(1) })],
   restore: [12, tagged('restore', RESTORE)],
+  reclaim: [13, tagged('reclaim', { owner: bytes(1) })],
 });
 
 const STEP_ROW: Codec<JobStepRow> = new MessageType('JobStepRow', {
@@ -151,6 +152,7 @@ export const READ_JOBS: Codec<ReadJobs> = tagged('readJobs', {
   isBrief: flag(8),
   group: bytes(9),
   fromMs: uint(10),
+  owner: bytes(11),
 });
 
 export const READ_JOBS_RESULT: Codec<ReadJobsResult> = tagged('readJobs', {

@@ -33,7 +33,8 @@ export type JobMove =
   | LimitQueue
   | PauseQueue
   | TickQueue
-  | RestoreJob;
+  | RestoreJob
+  | ReclaimJobs;
 
 /** The fields of a job that its producer chooses. */
 interface JobFields {
@@ -99,6 +100,16 @@ export interface RestoreJob extends JobFields {
    * job has the key if no other job has it, and is otherwise `outdated`.
    */
   readonly holdsKey: boolean;
+}
+
+/**
+ * Restores the next jobs of a deleted queue with this root. Outcomes: `ok` while some are left;
+ * `done`; `unknown`. The result has the id of each unfinished job that a newer one has displaced.
+ */
+export interface ReclaimJobs {
+  readonly type: 'reclaim';
+  /** The last value of its owner key. */
+  readonly owner: Uint8Array;
 }
 
 export const RESTORED_STATES = ['pending', 'failed', 'done'] as const;
@@ -297,6 +308,11 @@ export interface ReadJobs {
   readonly ids: readonly Uint8Array[];
   /** Gives only `id`, `key`, `state`, `revision` and `status`. It needs only the journal's right. */
   readonly statusOnly: boolean;
+  /**
+   * Unless it is empty, it reads the deleted queue whose owner key had this value. The answer has no
+   * `counts` if that queue cannot return.
+   */
+  readonly owner: Uint8Array;
   /** Leaves out `status`, `body` and `data`. */
   readonly isBrief: boolean;
   readonly list: (typeof READABLE_LISTS)[number];

@@ -44,6 +44,8 @@ export function validateReadJobs(step: ReadJobs): Refusal | null {
   if (group.length > 0 && (list !== 'waiting' || !isName(group))) return BAD_PAGE;
   if (fromMs > 0 && (list !== 'delayed' || descending || fromMs > timeMsMax)) return BAD_PAGE;
   if (descending && list === 'inTurn') return BAD_PAGE;
+  if (!isName(step.owner)) return BAD_NAME;
+  if (statusOnly && step.owner.length > 0) return LIST_OF_STATUSES;
   if (limit > jobsMax) return BAD_COUNT;
   return statusOnly && limit > 0 ? LIST_OF_STATUSES : validateRoot(root);
 }
@@ -99,6 +101,8 @@ function validateMove(move: JobMove): Refusal | null {
       return names(move.key, move.name);
     case 'limit':
       return (move.rateJobs === 0) === (move.ratePerMs === 0) ? times(move.ratePerMs) : BAD_RATE;
+    case 'reclaim':
+      return names(move.owner);
     case 'tick':
       return times(move.wallMs);
     case 'report':
@@ -140,6 +144,7 @@ export function bytesOfJobs({ root, moves }: JobsStep): number {
 function bytesOfMove(move: JobMove): number {
   let bytes = MOVE_OVERHEAD_BYTES;
   if ('awaits' in move) for (const name of move.awaits) bytes += 3 + name.length;
+  if (move.type === 'reclaim') bytes += move.owner.length;
   if (move.type === 'take') for (const id of move.ids) bytes += 3 + id.length;
   if (move.type === 'restore') bytes += MOVE_OVERHEAD_BYTES + move.status.length;
   if (move.type === 'add' || move.type === 'restore') {

@@ -116,7 +116,8 @@ function writesOf(step: TxnOperation): (QueueWrite | null)[] {
 /** The write to a queue's keys that needs the same part of the reserve. */
 function writeOfMove(root: Uint8Array, move: JobMove, at: number): QueueWrite {
   const put = { write: 'put', key: root, isMove: false } as const;
-  if (move.type === 'add') return { ...put, folder: 'ready', rest: `new-${at}` };
+  if (move.type === 'add' || move.type === 'reclaim')
+    return { ...put, folder: 'ready', rest: `new-${at}` };
   if (move.type === 'send' && move.value.length > (move.beforeMs > 0 ? ANSWER_BYTES_MAX : 0))
     return { ...put, folder: 'id', rest: '' };
   const isMove = !('status' in move || 'value' in move);

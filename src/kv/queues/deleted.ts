@@ -41,10 +41,16 @@ export function unbury(tables: QueueTables, queue: DeletedQueue): void {
   revisionRowOf(tables, queue).store(null);
 }
 
-export function findDeleted(tables: QueueTables, root: string, owner: string): DeletedQueue | null {
+/** Null if there is no such queue, or if a compaction has reached its deletion. */
+export function findDeleted(
+  { tables, compactRevision }: { readonly tables: QueueTables; readonly compactRevision: number },
+  root: string,
+  owner: string,
+): DeletedQueue | null {
   if (root.length > JOB_LIMITS.rootBytesMax) return null;
   const { value } = new Row(tables, 'queues', ownerRowKey(root, owner));
-  return value && { root, owner, ...readDeleted(value) };
+  const found = value && { root, owner, ...readDeleted(value) };
+  return found !== null && found.revision > compactRevision ? found : null;
 }
 
 /** The size of the queue that lost its owner key at this revision, while it can return; or 0. */

@@ -5,7 +5,7 @@ import { seedsOr, sized } from '../../io/testing/variables.ts';
 import { Prng } from '../../lib/index.ts';
 import { del, put, string, text, txn } from '../testing/harness.ts';
 import { HostileMoves } from '../testing/hostile-moves.ts';
-import { jobs, QueueScene, RIVAL, ROOT, WORKER } from '../testing/queue-scene.ts';
+import { idsOf, jobs, QueueScene, RIVAL, ROOT, WORKER } from '../testing/queue-scene.ts';
 
 /*
  * Random moves, also those that no worker would send. After each command, the rows must agree with
@@ -35,7 +35,7 @@ function checkLists(q: QueueScene): void {
 }
 
 /** The value may be that of a queue that cannot return. */
-function deleteAndUndo(q: QueueScene, prng: Prng, owners: string[]): void {
+function deleteAndUndo(q: QueueScene, prng: Prng, inputs: HostileMoves, owners: string[]): void {
   const [key, before] = [`${ROOT}control/queue`, q.readJobs({ limit: 1_000 }).jobs];
   const owner = q.get(key);
   if (owner) owners.push(string(owner.value));
@@ -43,7 +43,12 @@ function deleteAndUndo(q: QueueScene, prng: Prng, owners: string[]): void {
   expect(q.counts()).toEqual({});
   if (prng.chance(0.2)) return;
   const isLast = prng.chance(0.7);
-  if (prng.chance(0.3)) q.do('pause', { isPaused: true });
+  if (prng.chance(0.4)) {
+    if (!isLast) q.moves(...Array.from({ length: 5 }, () => inputs.move()));
+    q.do('reclaim', { owner: owners.at(isLast ? -1 : prng.below(owners.length)) ?? '' });
+    if (owner && isLast) expect(idsOf(q.readJobs({ limit: 1_000 }).jobs)).toBe(idsOf(before));
+    return;
+  }
   const value = owners.at(isLast ? -1 : prng.below(owners.length));
   if (!value) return;
   q.run(put(key, value));
@@ -86,7 +91,7 @@ test.each(SEEDS)('random moves keep a queue consistent, and leave nothing (seed 
       q.run({ type: 'leaseRevoke', lease: WORKER });
       q.run({ type: 'leaseGrant', lease: WORKER, ttlMs: 2 ** 40 });
     }
-    if (prng.chance(0.02)) deleteAndUndo(q, prng, owners);
+    if (prng.chance(0.02)) deleteAndUndo(q, prng, inputs, owners);
     checkLists(q);
   }
   drain(q);

@@ -31,6 +31,8 @@ export class Head {
   isClosed = false;
   /** It is back from a deletion, and gives no job until all its running ones have returned. */
   isRevived = false;
+  /** It is deleted, and `reclaim` has begun to empty it. So it cannot return as a whole. */
+  isSplit = false;
   isPaused = false;
   /** The last job came from the lane of begun work, so the other lane has the next turn. */
   tookAhead = false;
@@ -62,6 +64,7 @@ export class Head {
     this.idleMs = reader.varint();
     this.isClosed = reader.bool();
     this.isRevived = reader.bool();
+    this.isSplit = reader.bool();
     this.isPaused = reader.bool();
     this.tookAhead = reader.bool();
     this.concurrency = reader.varint();
@@ -88,6 +91,7 @@ export class Head {
     writer.varint(this.idleMs);
     writer.bool(this.isClosed);
     writer.bool(this.isRevived);
+    writer.bool(this.isSplit);
     writer.bool(this.isPaused);
     writer.bool(this.tookAhead);
     for (const each of [this.concurrency, this.rateJobs, this.ratePerMs]) writer.varint(each);

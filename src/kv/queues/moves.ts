@@ -3,6 +3,7 @@ import { unreachable } from '../../lib/index.ts';
 import { add, restore } from './add.ts';
 import { end, release, report, requeue } from './fenced-moves.ts';
 import type { Queue } from './queue.ts';
+import { reclaim } from './reclaim.ts';
 import { only } from './results.ts';
 import { send } from './send.ts';
 import { book, take } from './take.ts';
@@ -35,6 +36,8 @@ export function executeMove(queue: Queue, move: JobMove): JobMoveResult {
       return tick(queue, move);
     case 'restore':
       return restore(queue, move);
+    case 'reclaim':
+      return reclaim(queue, move);
     default:
       return unreachable(move);
   }

@@ -63,7 +63,8 @@ export class OpenQueues {
       if (move.type === 'add' && move.isStrict && result.outcome === 'otherGroup')
         throw otherGroup(result.id);
       for (const job of result.jobs) this.#mvcc.spendBytes(bytesOfRecord(job));
-      this.#count(move.type === 'tick' ? JOB_LIMITS.jobsMax : result.jobs.length);
+      const isBulk = move.type === 'tick' || move.type === 'reclaim';
+      this.#count(isBulk ? JOB_LIMITS.jobsMax : result.jobs.length);
       if (queue.journalBytes > JOB_LIMITS.journalBytesMax) throw tooMuch();
       return result;
     });
@@ -200,6 +201,7 @@ function contextOf(mvcc: Mvcc): QueueContext {
   return {
     tables: new MeteredTables(mvcc.tables),
     revision: mvcc.revision + 1,
+    compactRevision: mvcc.compactRevision,
     nowMs: mvcc.leases.nowMs,
     leaseLives: (lease) => mvcc.leases.lives(lease),
     hasStepKey: (root, name) => mvcc.find(stepKeyOf(root, name)) !== null,

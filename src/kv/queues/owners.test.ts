@@ -1,7 +1,16 @@
 import { beforeEach, expect, test } from 'vitest';
 import { type Answer, JOB_LIMITS, type Operation, prefixRange } from '../../api/index.ts';
 import { del, put, string, text, txn } from '../testing/harness.ts';
-import { jobs, move, QueueScene, RIVAL, ROOT, readStep, WORKER } from '../testing/queue-scene.ts';
+import {
+  idsOf,
+  jobs,
+  move,
+  QueueScene,
+  RIVAL,
+  ROOT,
+  readStep,
+  WORKER,
+} from '../testing/queue-scene.ts';
 
 const OWNER = `${ROOT}control/queue`;
 const EVERYTHING = prefixRange(text(''));
@@ -61,15 +70,31 @@ test('a queue cannot return beyond its quota', () => {
   expect([q.counts(), usedBytes()]).toEqual([{}, 0]);
 });
 
-test('a newer queue gives way only while it has no jobs, and passes on its limits', () => {
-  q.run(DELETE_ALL);
+test('a queue that was used again reclaims each old job once, in the order of its group', () => {
+  const ids = Array.from({ length: 1_500 }, (_, at) => `j${at}`);
+  for (const part of [ids.slice(0, 900), ids.slice(900)]) q.addAll(part.join(' '), { group: 'g' });
+  q.take({ ids: ['j0'] });
   q.do('limit', { concurrency: 1 });
-  q.addAll('new');
-  expect(said(q.run(put(OWNER, owner)))).toContain('added after the deletion');
-  q.on('new', 'end', { state: 'removed' });
-  expect(said(q.run(put(OWNER, owner)))).toBe('ok');
-  q.pass(1);
-  expect(q.take()).toBe('a');
+  q.run(DELETE_ALL);
+  q.addAll('a', { data: 'newer' });
+  expect(said(q.run(put(OWNER, owner)))).toContain('was used again');
+  expect(q.readJobs({ owner, ids: ['b'] }).jobs).toHaveLength(1);
+  const results = [1, 2, 3].flatMap(() => q.moves(move('reclaim', { owner })));
+  expect(results.map(({ outcome, jobs }) => outcome + idsOf(jobs))).toEqual([
+    'oka',
+    'done',
+    'done',
+  ]);
+  expect([q.job('a')?.data, q.job('b')?.data.length]).toEqual([text('newer'), 1_000]);
+  expect(q.counts()).toEqual({ ahead: 1, ready: 3, waiting: 1_499 });
+  expect(idsOf(q.readJobs({ list: 'waiting', limit: 999 }).jobs)).toBe(
+    ids.slice(1, 1_000).join(' '),
+  );
+  expect(q.take()).toBe('j0');
+  q.run(DELETE_ALL);
+  expect(said(q.run(put(OWNER, owner)))).toContain('was used again');
+  compact();
+  expect([q.do('reclaim', { owner }), q.readJobs({ owner }).counts]).toEqual(['unknown', []]);
 });
 
 test('compaction removes the rows in steps, and the key then says that they are missing', () => {

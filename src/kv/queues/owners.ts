@@ -70,7 +70,7 @@ export class QueueOwners {
    * Call it before any put, and call its result if nothing else refuses that put.
    * @throws KvError INVALID_ARGUMENT if the put would cost a queue its jobs.
    */
-  beforePut(key: Uint8Array, version: NewOwner, revision: number): (() => void) | null {
+  beforePut(key: Uint8Array, version: NewOwner): (() => void) | null {
     const root = rootOfOwnerKey(key);
     if (root === null) return null;
     const { before, lease, head: first, tail } = version;
@@ -79,22 +79,14 @@ export class QueueOwners {
     if (present !== null && before === null) return null;
     const isShort = first.length + tail.length <= VALUE_BYTES_MAX;
     const owner = isShort ? bytesKey(first) + bytesKey(tail) : '';
-    const found = findDeleted(this.#tables, bytesKey(root), owner);
-    const old = found !== null && found.revision > this.#parts.compactRevision ? found : null;
+    const old = findDeleted(this.#parts, bytesKey(root), owner);
     if (lease !== null && (present !== null || old !== null)) throw refusal(root, NO_LEASE);
-    const was = present === null || before === null ? null : this.#valueOf(before);
-    if (was === owner) return null;
-    if (present !== null && (old === null || present.jobs > 0))
-      throw refusal(root, old === null ? NO_OVERWRITE : USED_AGAIN);
+    if (old !== null && (present !== null || old.head.isSplit)) throw refusal(root, USED_AGAIN);
+    if (present !== null && before !== null && owner !== this.#valueOf(before))
+      throw refusal(root, NO_OVERWRITE);
     if (old === null) return null;
-    this.#parts.quotas.addToQueue(root, old.head.bytes - (present?.bytes ?? 0));
-    return () => {
-      if (present !== null && was !== null) {
-        keepSettings(old.head, present);
-        this.#delete({ root: old.root, owner: was, revision, head: present });
-      }
-      this.#revive(old);
-    };
+    this.#parts.quotas.addToQueue(root, old.head.bytes);
+    return () => this.#revive(old);
   }
 
   /** @throws KvError INVALID_ARGUMENT if the range has the owner key of a queue. */
@@ -140,13 +132,6 @@ export class QueueOwners {
   }
 }
 
-/** Workers that have started since the deletion may have set limits, and will not repeat that. */
-function keepSettings(old: Head, { isPaused, concurrency, rateJobs, ratePerMs }: Head): void {
-  old.isPaused ||= isPaused;
-  if (concurrency + rateJobs > 0)
-    Object.assign(old, { concurrency, rateJobs, ratePerMs, starts: [] });
-}
-
 /** No other queue gets this value, in any cluster, because each has a random id for its life. */
 export function newOwnerValue(tables: Tables, revision: number): Uint8Array {
   const { life } = clusterOf(() => tables.get('counters', CLUSTER_KEY));
@@ -158,7 +143,7 @@ const NO_OVERWRITE = 'owns its jobs, so it cannot be overwritten: leave it out, 
 const NO_RENAME =
   'owns its jobs, and a move cannot carry them: use quorate export and import, or drain the queue';
 const USED_AGAIN =
-  'owns jobs that were added after the deletion: finish and clear those, then bring back the old ones';
+  'cannot get its old value, because the queue was used again: quorate undo brings the old jobs back';
 const NO_ROWS =
   'came without its jobs, as in a mirror: use quorate export and import, or delete it to start empty';
 

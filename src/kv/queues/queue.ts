@@ -6,6 +6,7 @@ import {
   type JournalLine,
 } from '../../api/index.ts';
 import { assert, ByteWriter, bytesKey, EMPTY_BYTES } from '../../lib/index.ts';
+import { type DeletedQueue, findDeleted } from './deleted.ts';
 import { headRowOf, moveTimers, NO_TIMES, newQueueNumber, type QueueTimes } from './directory.ts';
 import { Head } from './head.ts';
 import { Job, type OpenRecord, writeText } from './job.ts';
@@ -48,6 +49,7 @@ export interface QueueContext {
   readonly tables: MeteredTables;
   /** The revision that the command's changes get. */
   readonly revision: number;
+  readonly compactRevision: number;
   /** Log time. */
   readonly nowMs: number;
   readonly leaseLives: (lease: bigint) => boolean;
@@ -87,12 +89,12 @@ export class Queue {
   /** Null before its first line. A step's commit only checks a fence, and must stay cheap. */
   #journal: ByteWriter | null = null;
 
-  constructor(context: QueueContext, root: Uint8Array) {
+  constructor(context: QueueContext, root: Uint8Array, head?: Head) {
     this.context = context;
     this.root = root;
     this.rootText = bytesKey(root);
     this.#headRow = headRowOf(context.tables, this.rootText);
-    this.head = new Head(this.#headRow.value);
+    this.head = head ?? new Head(this.#headRow.value);
     this.#timesBefore = { dueMs: this.head.dueMs, endMs: this.head.endMs };
     this.#prefix = be48(this.head.number);
   }
@@ -112,6 +114,16 @@ export class Queue {
     for (const name of Object.keys(this.#lists)) delete this.#lists[name as ListName];
     this.#addedBytes += this.root.length;
     this.#isChanged = true;
+  }
+
+  /** The deleted queue with this root whose owner key had this value, if it can still return. */
+  deleted(owner: string): DeletedQueue | null {
+    return findDeleted(this.context, this.rootText, owner);
+  }
+
+  /** Its changes need `saveRows`, and not `save`. */
+  opened({ head }: DeletedQueue): Queue {
+    return new Queue(this.context, this.root, head);
   }
 
   get isChanged(): boolean {
@@ -275,13 +287,19 @@ export class Queue {
     this.#changed.clear();
   }
 
-  /** Writes the changed rows. Returns the bytes that they add, which may be negative. */
-  save(): number {
-    if (!this.#isChanged) return 0;
+  /** Writes the changed rows but the head. Returns the bytes that they add, which may be negative. */
+  saveRows(): number {
     this.saveJobs();
     for (const list of Object.values(this.#lists)) list.save();
     const bytes = this.#addedBytes;
     this.#addedBytes = 0;
+    return bytes;
+  }
+
+  /** The same with the head. */
+  save(): number {
+    if (!this.#isChanged) return 0;
+    const bytes = this.saveRows();
     this.#isChanged = false;
     this.head.bytes += bytes;
     this.#headRow.store(this.head.encode());

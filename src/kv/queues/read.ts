@@ -2,6 +2,7 @@ import {
   JOB_LIMITS,
   JOB_LISTS,
   type JobRecord,
+  READ_JOBS,
   type ReadJobs,
   type ReadJobsResult,
   referenceKindOf,
@@ -18,12 +19,17 @@ import { inTurn } from './take.ts';
 /** The ids of a page, each with the `next` that continues after it. */
 type Page = readonly { readonly id: string; readonly cursor: string }[];
 
+type Found = Omit<ReadJobsResult, 'type' | 'revision'>;
+
 /** `spend` counts the bytes of a job in the answer, and may refuse them. */
-export function readJobs(
-  queue: Queue,
-  step: ReadJobs,
-  spend: (bytes: number) => void,
-): Omit<ReadJobsResult, 'type' | 'revision'> {
+export function readJobs(queue: Queue, step: ReadJobs, spend: (bytes: number) => void): Found {
+  if (step.owner.length === 0) return readFrom(queue, step, spend);
+  const old = queue.deleted(bytesKey(step.owner));
+  if (old !== null) return readFrom(queue.opened(old), step, spend);
+  return readFrom(queue, { ...READ_JOBS, statusOnly: true }, spend);
+}
+
+function readFrom(queue: Queue, step: ReadJobs, spend: (bytes: number) => void): Found {
   const jobs: JobRecord[] = [];
   const show = (job: Job | null): number => {
     const record = job && shownOf(queue, job, step);

@@ -60,6 +60,7 @@ export class HostileMoves {
         const event = { name: this.#name(), value: this.#name(), eventsMax: this.#prng.below(3) };
         return { type: 'send', id: fence.id, key: this.#name(), ...event, beforeMs: dueMs };
       },
+      reclaim: () => ({ type: 'reclaim', owner: this.#name() }),
       book: () => ({ type: 'book' }),
       limit: () => {
         const rateJobs = ratePerMs === 0 ? 0 : 1 + this.#prng.below(5);
@@ -93,7 +94,11 @@ export class HostileMoves {
     const descending = list !== 'inTurn' && this.#flag();
     return {
       ...{ type: 'readJobs', root, ids, statusOnly, list, ...page, descending },
-      ...{ isBrief: this.#flag(), group: list === 'waiting' ? this.#name() : text('') },
+      ...{
+        owner: text(''),
+        isBrief: this.#flag(),
+        group: list === 'waiting' ? this.#name() : text(''),
+      },
       fromMs: list === 'delayed' && !descending ? this.#time() : 0,
     };
   }

@@ -45,7 +45,9 @@ const GROUPS = [
 /** Longer data get a row of their own. */
 const INLINE_BYTES_MAX = 512;
 
-type Draws = { readonly [Type in JobMove['type']]: () => Extract<JobMove, { type: Type }> };
+type Draws = {
+  readonly [Type in Exclude<JobMove['type'], 'reclaim'>]: () => Extract<JobMove, { type: Type }>;
+};
 
 /** Draws transactions with all moves, also those that no worker would send. */
 export class MoveDraws {

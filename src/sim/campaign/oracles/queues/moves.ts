@@ -120,6 +120,8 @@ export class Moves {
         return this.#tick(move.wallMs);
       case 'restore':
         return { outcome: this.#restore(textsOf(move)) };
+      case 'reclaim':
+        throw new Error('the model keeps no deleted queue');
       default:
         return unreachable(move);
     }

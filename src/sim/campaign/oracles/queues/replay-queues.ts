@@ -24,7 +24,7 @@ import { Admission, copyOf, inTurn, jobNamed, listOf, newQueue, type Queue } fro
  */
 
 /** The outcomes of each move, besides `ok`. */
-const OUTCOMES: Record<JobMove['type'], readonly JobMoveResult['outcome'][]> = {
+const OUTCOMES: Record<Exclude<JobMove['type'], 'reclaim'>, readonly JobMoveResult['outcome'][]> = {
   add: ['exists', 'kept', 'replaced', 'otherGroup'],
   take: ['paused', 'limited', 'leaseEnded'],
   report: ['stale'],
