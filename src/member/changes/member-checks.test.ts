@@ -112,6 +112,12 @@ describe('add, by its name', () => {
     expect(reasonOf(named, standing([{}, { link: 'new' }, { link: 'away' }]))).toBeNull();
   });
 
+  test('is told to remove its earlier attempt at another address', () => {
+    const of = standing([{}, {}, {}, { name: 'm2', role: 'joining', replaces: 2n }]);
+    const refusal = refusalOfChange({ ...named, name: 'm2', replaces: 2n }, NEW, of);
+    expect(refusal?.text).toContain("run 'quorate member remove 4'");
+  });
+
   test('has a name that is free, or that of the member it replaces', () => {
     const of = standing([{}, {}, {}]);
     expect(reasonOf({ ...named, name: 'm2' }, of)).toBe('nameTaken');

@@ -95,7 +95,11 @@ function refusalOfAdd(
   if (urls !== null) return urls;
   const namesake = members.find((member) => member.name === name && member.memberId !== replaces);
   if (name !== '' && namesake !== undefined) {
-    return refused('nameTaken', `'${name}' is the name of member ${hex(namesake.memberId)}`);
+    const other = hex(namesake.memberId);
+    // An earlier attempt of this member keeps its old URLs when the member moves.
+    const advice = `, which still joins: if it is gone, run 'quorate member remove ${other}'`;
+    const said = `'${name}' is the name of member ${other}`;
+    return refused('nameTaken', namesake.role === 'joining' ? said + advice : said);
   }
   if (isLearner && members.filter(({ role }) => role === 'learner').length >= LEARNERS_MAX) {
     return refused('tooManyLearners', `there is ${LEARNERS_MAX} learner already: promote it first`);

@@ -102,12 +102,8 @@ export async function joinCluster(
     const own = { name, peerUrls, members: known.members };
     const self = newcomerOf(own, { self: found.self, replace, isLearner });
     if (self === null) throw nobodyToReplace(options, known);
-    if (namesakeOf(self) !== null) {
-      throw new ConfigError(
-        `--join: the cluster has a member '${name}' already: give this one another --name, or ` +
-          `${advise('addReplace', { name })} if that one has lost its disk`,
-      );
-    }
+    const namesake = namesakeOf(self);
+    if (namesake !== null) throw nameTaken(namesake);
     const added = await addSelf(self, change);
     const { memberId } = added;
     // A sole member may have corrected its own address first.
@@ -220,4 +216,14 @@ function warnOfLoopback({ members }: KnownMembers, own: readonly string[], log: 
 
 function isLoopbackUrl(url: string): boolean {
   return isLoopback(parseUrl('--join', url).host);
+}
+
+function nameTaken({ name, role, memberId }: MemberRecord): ConfigError {
+  const way =
+    role === 'joining'
+      ? `${advise('removeMember', { name: memberId.toString(16) })} if that one is gone`
+      : `${advise('addReplace', { name })} if that one has lost its disk`;
+  return new ConfigError(
+    `--join: the cluster has a member '${name}' already: give this one another --name, or ${way}`,
+  );
 }

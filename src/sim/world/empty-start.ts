@@ -129,7 +129,9 @@ async function join(seeking: Seeking, known: KnownMembers | null, self: MemberRe
   if (known === null || self === null || !isAllowed) throw new JoinError('not allowed');
   const peerUrls = host.place.urls.slice(-1);
   // A machine that moves has two addresses here, and its earlier attempt may have the old one.
-  const isAttempt = (each: MemberRecord): boolean => each === self && each.role !== 'voter';
+  // After the move, the leader's refusal tells the operator to remove that attempt.
+  const isAttempt = (each: MemberRecord): boolean =>
+    each === self ? each.role !== 'voter' : each.role === 'joining' && each.name === host.name;
   const members = known.members.map((each) => (isAttempt(each) ? { ...each, peerUrls } : each));
   const newcomer = { name: host.name, peerUrls, members, replaces: leaverFor(self, members) };
   const added = await addSelf(newcomer, (request) => change(seeking, known, request));
