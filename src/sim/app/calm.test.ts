@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { expect, test } from 'vitest';
+import { rawQueue } from '../../client/testing/raw-queue.ts';
 import { slow } from '../../io/testing/tiers.ts';
 import { schedule } from '../../recipes/index.ts';
 import { withVirtualCluster } from './index.ts';
@@ -19,6 +20,15 @@ test('a key lives for its seven days, and is gone on the eighth', () =>
     expect(await clerk.get('trial')).toBeNull();
     expect(Math.round((Date.now() - startMs) / HOUR_MS)).toBe(8 * 24);
     expect((await clerk.increment('after the end of the session')).value).toBe(1);
+  }));
+
+test("a held take gets a delayed job when the test's clock reaches its time", () =>
+  withVirtualCluster(async ({ clerk }) => {
+    const [queue, dueMs] = [rawQueue(clerk), Date.now() + 3_000];
+    const { id: lease } = await clerk.lease({ ttlMs: HOUR_MS });
+    await queue.add('a', { dueMs });
+    expect(await queue.take({ lease })).toBe('a');
+    expect(Math.floor((Date.now() - dueMs) / 100)).toBe(0);
   }));
 
 slow('advance keeps a held lock, and jump loses it', () =>

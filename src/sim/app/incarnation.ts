@@ -26,8 +26,6 @@ import type { Machine } from './machine.ts';
 import { kindOf } from './points.ts';
 import type { Scene } from './scene.ts';
 
-/** The wall clock at the start of every run: noon of Monday, 1 January 2024, UTC. */
-const EPOCH_MS = Date.UTC(2024, 0, 1, 12);
 /** An awaited timer of up to this length may stand for a query. */
 const QUERY_MS_MAX = 5_000;
 
@@ -61,7 +59,7 @@ export class Incarnation {
     this.machine = machine;
     this.pid = scene.nextPid++;
     this.process = world.process(name, { offsetMs: 0, rate: 1 });
-    this.process.clock.wallOffsetMs = EPOCH_MS + world.nowMs + machine.wallSkewMs;
+    this.process.clock.wallOffsetMs = scene.trueWallMs + machine.wallSkewMs;
     this.process.around = (run) => this.enter(run);
     this.clock = this.process.clock;
     this.random = world.stream(`application ${name}`);

@@ -13,6 +13,8 @@ import { Schedules } from './schedules.ts';
 import { Sockets } from './sockets.ts';
 
 const FIRST_PID = 1_000;
+/** The wall clock at the start of every run: noon of Monday, 1 January 2024, UTC. */
+const EPOCH_MS = Date.UTC(2024, 0, 1, 12);
 
 /** The full oracles judge only the store, and would take most of a run's time. */
 class IdleOracle extends LifeOracle {
@@ -47,6 +49,13 @@ export class Scene {
     this.stage = buildCluster(plan, { trace: null, planted: {}, recording, oracleOf });
     this.journal = new Journal(this.stage.world, recording);
     this.sockets = new Sockets(this.stage);
+    // The leader's wall clock decides when a delayed job is due.
+    this.stage.world.memberWallMs = () => this.trueWallMs + this.backlog.skippedMs;
+  }
+
+  /** The wall time without the skews of machines, and without the time that `backlog` skips. */
+  get trueWallMs(): number {
+    return EPOCH_MS + this.stage.world.nowMs;
   }
 
   /** Starts the members, and waits for a leader. */

@@ -112,6 +112,8 @@ class SkewedClock implements Clock {
   readonly #skew: Skew;
   readonly #bornUs: number;
   wallOffsetMs = 1_700_000_000_000;
+  /** Takes the place of its own wall clock. */
+  sharedWallMs: (() => number) | null = null;
 
   constructor(world: World, process: Process, skew: Skew) {
     this.#world = world;
@@ -126,7 +128,7 @@ class SkewedClock implements Clock {
   }
 
   wallMs(): number {
-    return this.wallOffsetMs + this.nowMs();
+    return this.sharedWallMs?.() ?? this.wallOffsetMs + this.nowMs();
   }
 
   setTimer(delayMs: number, run: () => void): Timer {

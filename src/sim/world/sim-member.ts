@@ -161,6 +161,7 @@ export class SimMember {
       rate: 1 + this.#stream.between(-skewMax, skewMax),
     };
     const process = world.process(`${this.label}.${this.#incarnation}`, skew);
+    process.clock.sharedWallMs = world.memberWallMs;
     this.#process = process;
     this.#state = 'starting';
     this.#record('starting', null);

@@ -26,6 +26,8 @@ export interface When {
  */
 export class World {
   readonly seed: number;
+  /** The wall clock of all members. Null gives each start of a member its own. */
+  memberWallMs: (() => number) | null = null;
   #nowUs = 0;
   #order = 0;
   #events = 0;
