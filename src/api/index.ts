@@ -138,6 +138,7 @@ export {
   decodeJournal,
   JOB_CHANGES,
   type JournalLine,
+  JournalWriter,
   journalKeyOf,
   ownerKeyOf,
   rangeOfReadJobs,

@@ -1,4 +1,4 @@
-import { ByteReader, briefConcat, DecodeError, utf8Bytes } from '../../lib/index.ts';
+import { ByteWriter, briefConcat, bytesKey, DecodeError, hex, utf8Bytes } from '../../lib/index.ts';
 import { type KeyRange, prefixRange, singleKey } from '../key-range.ts';
 import type { ReadJobs } from './moves.ts';
 
@@ -7,8 +7,10 @@ import type { ReadJobs } from './moves.ts';
  *
  * The *journal* is one key. Each command that changes jobs writes it once, with their new statuses.
  * So a listener is a watch, and revisions and compaction keep their meaning for it.
+ * It is JSON if its statuses are, so programs that read all keys as text go on working.
+ * Each line is three or four members of one array. The length lets a reader skip the status.
  *
- *   journal   (change:u8 id:bytes status:bytes)*
+ *   [change,"id",length,status,…]     a status of length 0 is absent
  */
 
 /** It lies where listeners have their right. An id spells `%` as `%25`, so none has this name. */
@@ -64,13 +66,70 @@ export function checkpointsOf(root: Uint8Array): Uint8Array {
   return briefConcat(root, CHECKPOINTS);
 }
 
-/** The lines are views of the value. @throws DecodeError */
+const NOT_IN_JSON = /[^ -\xff]|["\\]/g;
+const [QUOTE, COMMA, ZERO, BACKSLASH] = [0x22, 0x2c, 0x30, 0x5c];
+const [OPEN, CLOSE] = [0x5b, 0x5d];
+
+/** Writes the value of a journal. */
+export class JournalWriter {
+  readonly #writer = new ByteWriter(1024);
+
+  get length(): number {
+    return this.#writer.length;
+  }
+
+  /** The id has one character for each byte. */
+  add(change: JournalLine['change'], id: string, status: Uint8Array): void {
+    const writer = this.#writer;
+    const escaped = id.replace(
+      NOT_IN_JSON,
+      (byte) => `\\u00${hex(Uint8Array.of(byte.charCodeAt(0)))}`,
+    );
+    const start = `${this.length === 0 ? '[' : ','}${JOB_CHANGES.indexOf(change)},"${escaped}",${status.length}`;
+    for (let at = 0; at < start.length; at++) writer.u8(start.charCodeAt(at));
+    if (status.length === 0) return;
+    writer.u8(COMMA);
+    writer.raw(status);
+  }
+
+  get value(): Uint8Array {
+    return briefConcat(
+      this.length === 0 ? Uint8Array.of(OPEN) : this.#writer.view(),
+      Uint8Array.of(CLOSE),
+    );
+  }
+}
+
+/** The statuses are views of the value. @throws DecodeError */
 export function decodeJournal(value: Uint8Array): JournalLine[] {
   const lines: JournalLine[] = [];
-  for (const reader = new ByteReader(value); reader.remaining > 0;) {
-    const change = JOB_CHANGES[reader.u8()];
-    if (change === undefined) throw new DecodeError('unknown change of a job', reader.offset);
-    lines.push({ change, id: reader.bytes(), status: reader.bytes() });
+  let at = 1;
+  const fail = (): never => {
+    throw new DecodeError('not a journal of jobs', at);
+  };
+  if (value[0] !== OPEN || value.at(-1) !== CLOSE) fail();
+  for (; at < value.length - 1; at++) {
+    const change = JOB_CHANGES[Number(value[at]) - ZERO] ?? fail();
+    const end = value.indexOf(QUOTE, at + 3);
+    if (value[at + 2] !== QUOTE || end < 0) fail();
+    const id = unescaped(value.subarray(at + 3, end));
+    let length = 0;
+    for (at = end + 2; isDigit(value[at]); at++) length = 10 * length + Number(value[at]) - ZERO;
+    lines.push({ change, id, status: value.subarray(at + 1, at + 1 + length) });
+    if (length > 0) at += 1 + length;
+    if (value[at] !== COMMA && at !== value.length - 1) fail();
   }
   return lines;
+}
+
+function isDigit(byte = 0): boolean {
+  return byte >= ZERO && byte <= ZERO + 9;
+}
+
+function unescaped(id: Uint8Array): Uint8Array {
+  if (!id.includes(BACKSLASH)) return id;
+  const text = bytesKey(id).replace(/\\u(\w{4})/g, (_, code) =>
+    String.fromCharCode(Number.parseInt(code, 16)),
+  );
+  return Uint8Array.from(text, (character) => character.charCodeAt(0));
 }

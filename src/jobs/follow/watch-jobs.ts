@@ -133,7 +133,7 @@ async function* batchesOf(
     for (const event of asJournalEvents(keys, batch.events)) {
       const revision = event.type === 'put' ? event.entry.modRevision : event.revision;
       const value = event.type === 'put' ? event.entry.value : EMPTY_BYTES;
-      const commit = changesIn(keys, value);
+      const commit = event.type === 'put' ? changesIn(keys, value) : [];
       const fits =
         changes.length + commit.length <= BATCH.changesMax &&
         bytes + value.length <= BATCH.bytesMax;

@@ -1,6 +1,6 @@
-import { isOldValue, JOB_CHANGES } from '../../api/index.ts';
+import { isOldValue, JournalWriter } from '../../api/index.ts';
 import type { Span, WatchEvent } from '../../client/index.ts';
-import { ByteWriter, EMPTY_BYTES, utf8Bytes } from '../../lib/index.ts';
+import { bytesKey, EMPTY_BYTES, utf8Bytes } from '../../lib/index.ts';
 import {
   afterFolder,
   encode,
@@ -31,15 +31,15 @@ export function asJournalEvents(keys: Keys, events: readonly Event[]): readonly 
     const own = commit.filter((event) => keyOf(event) === keys.journal);
     if (own.length > 0 || commit.some((event) => keyOf(event) === keys.root + CONVERSION_KEY))
       return own;
-    const journal = new ByteWriter();
+    const journal = new JournalWriter();
     for (const event of commit) {
       if (event.type === 'put' && !isOldValue(STATUSES, event.entry.value)) continue;
       const status = event.type === 'put' ? statusIn(event.entry.value) : null;
-      journal.u8(JOB_CHANGES.indexOf(status?.state ?? 'removed'));
-      journal.bytes(idBytes(keyOf(event).slice(keys.root.length + STATUSES.length)));
-      journal.bytes(status === null ? EMPTY_BYTES : utf8Bytes(encode(status)));
+      const id = idBytes(keyOf(event).slice(keys.root.length + STATUSES.length));
+      const text = status === null ? EMPTY_BYTES : utf8Bytes(encode(status));
+      journal.add(status?.state ?? 'removed', bytesKey(id), text);
     }
-    const [key, value] = [utf8Bytes(keys.journal), journal.view()];
+    const [key, value] = [utf8Bytes(keys.journal), journal.value];
     const entry = { key, value, modRevision, createRevision: modRevision, version: 1 };
     return [{ type: 'put', entry, prev: null }];
   });

@@ -1,8 +1,8 @@
 import type { Transaction } from '../../client/index.ts';
 import type { Keys, Located } from '../format/index.ts';
 
-/** Runs a read of the transaction. */
-export type AroundRead = <T>(read: () => Promise<T>) => Promise<T>;
+/** Runs a read. `isOwn`: the queue makes it, and ties the transaction to no revision. */
+export type AroundRead = <T>(read: () => Promise<T>, isOwn: boolean) => Promise<T>;
 
 const byTx = new WeakMap<object, HandlerTx>();
 
@@ -50,6 +50,11 @@ export class HandlerTx {
     return this.#shown;
   }
 
+  /** Runs a read of the queue. The handler's run does not end before it. */
+  during<T>(read: () => Promise<T>): Promise<T> {
+    return this.#around(read, true);
+  }
+
   /** A copy of the outcome of a call. `onLook` is called if the application reads a field. */
   watched<T extends object>(outcome: T, fields: (keyof T)[], onLook: (field: keyof T) => void): T {
     const shown = {} as T;
@@ -84,7 +89,7 @@ export class HandlerTx {
       this.isUsed = true;
       this.mayConflict ||= isRead || name === 'require';
       const call = () => member.apply(this.#inner, given);
-      return isRead ? this.#around(call) : call();
+      return isRead ? this.#around(call, false) : call();
     };
   }
 }

@@ -162,7 +162,7 @@ export class StepRunner {
     this.#txRules.handlerTx = new HandlerTx(
       this.#call.taken,
       inner,
-      (read) => this.#aroundRead(read),
+      (read, isOwn) => this.#aroundRead(read, isOwn),
       (tx) => void (this.#parts !== null && this.#txRules.checkUse(tx)),
     );
     return this.#txRules.handlerTx;
@@ -584,8 +584,8 @@ export class StepRunner {
     waits.resumeIfSuspended();
   }
 
-  async #aroundRead<T>(read: () => Promise<T>): Promise<T> {
-    this.#txRules.hasRead = true;
+  async #aroundRead<T>(read: () => Promise<T>, isOwn: boolean): Promise<T> {
+    this.#txRules.hasRead ||= !isOwn;
     return await this.#busy(this.#call.scheduler.inTurn(read()));
   }
 

@@ -1,7 +1,15 @@
+import { MOVES } from '../../api/index.ts';
 import type { Condition } from '../../client/index.ts';
 import { warnOnce } from '../../io/index.ts';
 import { withoutTimeout } from '../../work/index.ts';
-import { ifReadable, type Located, type StoredJob, storedWorkerOf } from '../format/index.ts';
+import {
+  bodyOf,
+  ifReadable,
+  type Located,
+  pendingStatus,
+  type StoredJob,
+  storedWorkerOf,
+} from '../format/index.ts';
 import { PARALLEL_READS } from '../records/access.ts';
 import {
   DEFERRAL_PAUSE,
@@ -9,7 +17,7 @@ import {
   unknownNameError,
   unknownNamesDueMs,
 } from '../records/wait-reason.ts';
-import { along, movesOn, requeue, withoutWaits } from '../records/writes.ts';
+import { along, fenced, movesOn, requeue, withoutWaits } from '../records/writes.ts';
 import { accessOf, type WorkerContext, write } from '../run/context.ts';
 import { putBack } from '../run/failed-runs.ts';
 import { MAINTENANCE_MS_PER_READ } from './roles.ts';
@@ -69,6 +77,14 @@ export class UnknownNames {
       if ((await write(context, move)).succeeded) return;
     }
     await write(context, until(nowMs + this.#shortPauseMs()));
+  }
+
+  /** Removes the cause of the wait from a job that has found its handler. */
+  async clear(taken: Located): Promise<void> {
+    const job = { ...taken.job, isDeferred: undefined, error: lastFailureOf(taken.job) };
+    const texts = { status: pendingStatus(job), body: bodyOf(job) };
+    const move = { ...MOVES.report, id: taken.record.id, revision: taken.revision, ...texts };
+    await write(this.#context, fenced(taken, move));
   }
 
   #workers(): Promise<Workers> {

@@ -422,6 +422,7 @@ export class Worker {
       if (taken.record.losses > 0) await recordLostWorker(context, taken);
       else if (!hasHandler(context.names, taken.job)) await this.#unknownNames.defer(taken);
       else {
+        if (taken.job.isDeferred) this.#spawn(this.#unknownNames.clear(taken));
         const mustAccept = mustBeAccepted(taken) && this.#offered.delete(taken);
         const isLapsed = mustAccept && (await this.#fetcher.accept([taken])).length > 0;
         await this.#services.scheduler.turn();

@@ -339,7 +339,7 @@ test('jobs count for the quota of their prefix, whose reserve lets workers drain
   expect(q.take()).toBe('a b c');
   for (const id of ['a', 'b', 'c']) q.on(id, 'end');
   q.pass(1);
-  expect(usedBytes()).toBeLessThan(100);
+  expect(usedBytes()).toBeLessThan(110);
 });
 
 test('no quota refuses a tick', () => {

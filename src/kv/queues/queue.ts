@@ -1,15 +1,15 @@
 import {
-  JOB_CHANGES,
   JOB_LIMITS,
   type JobList,
   type JobRecordState,
   type JournalLine,
+  JournalWriter,
 } from '../../api/index.ts';
-import { assert, ByteWriter, bytesKey, EMPTY_BYTES } from '../../lib/index.ts';
+import { assert, bytesKey, EMPTY_BYTES } from '../../lib/index.ts';
 import { type DeletedQueue, findDeleted } from './deleted.ts';
 import { headRowOf, moveTimers, NO_TIMES, newQueueNumber, type QueueTimes } from './directory.ts';
 import { Head } from './head.ts';
-import { Job, type OpenRecord, writeText } from './job.ts';
+import { Job, type OpenRecord } from './job.ts';
 import { List } from './lists.ts';
 import { Deduplication, Group } from './records.ts';
 import { be48, type MeteredTables, NEVER, Row, sized } from './rows.ts';
@@ -87,7 +87,7 @@ export class Queue {
   readonly #lists: Partial<Record<ListName, List>> = {};
   #addedBytes = 0;
   /** Null before its first line. A step's commit only checks a fence, and must stay cheap. */
-  #journal: ByteWriter | null = null;
+  #journal: JournalWriter | null = null;
 
   constructor(context: QueueContext, root: Uint8Array, head?: Head) {
     this.context = context;
@@ -263,7 +263,7 @@ export class Queue {
   // ── results ──────────────────────────────────────────────────────────────────────────────────
 
   get journal(): Uint8Array {
-    return this.#journal?.view() ?? EMPTY_BYTES;
+    return (this.#journal ?? new JournalWriter()).value;
   }
 
   get journalBytes(): number {
@@ -272,11 +272,12 @@ export class Queue {
 
   /** Tells the listeners of a change of the job's status. */
   note(change: JournalLine['change'], { id, status }: Pick<Job, 'id' | 'status'>): void {
-    this.#journal ??= new ByteWriter(4096);
-    const journal = this.#journal;
-    journal.u8(JOB_CHANGES.indexOf(change));
-    writeText(journal, id);
-    journal.bytes(change === 'removed' || change === 'expired' ? EMPTY_BYTES : status);
+    this.#journal ??= new JournalWriter();
+    this.#journal.add(
+      change,
+      id,
+      change === 'removed' || change === 'expired' ? EMPTY_BYTES : status,
+    );
     this.hasMoved = true;
   }
 

@@ -11,7 +11,7 @@ import {
   type ReadJobs,
   type ReadJobsResult,
 } from '../../../../api/index.ts';
-import { assert, ByteWriter, bytesKey } from '../../../../lib/index.ts';
+import { assert, bytesKey } from '../../../../lib/index.ts';
 import type { ReplayChange, ReplayKeys } from '../replay-keys.ts';
 import { bytesOf, type Job, NO_JOB, ownerOf, recordOf, stepsOf } from './job.ts';
 import { Moves } from './moves.ts';
@@ -249,11 +249,9 @@ function putsOf(root: string, moves: Moves): (readonly [key: string, value: Uint
   const puts = [...moves.events].map(
     ([name, value]) => [stepsOf(root) + name, bytesOf(value)] as const,
   );
-  const journal = new ByteWriter();
-  for (const { change, id, status } of moves.lines) {
-    journal.u8(JOB_CHANGES.indexOf(change));
-    journal.bytes(bytesOf(id));
-    journal.bytes(bytesOf(status));
-  }
-  return moves.writesJournal ? [...puts, [`${root}id/%journal`, journal.view().slice()]] : puts;
+  const lines = moves.lines.map(({ change, id, status }) => {
+    const start = `${JOB_CHANGES.indexOf(change)},"${id}",${status.length}`;
+    return status === '' ? start : `${start},${status}`;
+  });
+  return moves.writesJournal ? [...puts, [`${root}id/%journal`, bytesOf(`[${lines}]`)]] : puts;
 }
