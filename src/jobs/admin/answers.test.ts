@@ -5,7 +5,7 @@ import { MOVES } from '../../api/index.ts';
 import { slow } from '../../io/testing/tiers.ts';
 import { type Queue, queue } from '../../recipes/index.ts';
 import { retryAllJobs } from '../actions/actions.ts';
-import { bytesOf, encode, Keys, NEVER_MS } from '../format/index.ts';
+import { bytesOf, childSignal, encode, Keys, NEVER_MS } from '../format/index.ts';
 import { SAMPLE_SIZE } from '../records/access.ts';
 import { fenced, giveBack, movesOn, requeue } from '../records/writes.ts';
 import { hangFirstJob, shipOrder, takeFirstJob, workUntil } from '../testing/troubled-jobs.ts';
@@ -25,7 +25,8 @@ function scene() {
     await jobs.add(null, { id });
     const taken = await takeFirstJob(clerk, 'q');
     const [{ order }, job] = [taken, { ...taken.job, dueMs: NEVER_MS, waitsFor }];
-    const waits = { dueMs: NEVER_MS, awaits: waitsFor.map(bytesOf) };
+    const signalOf = (name: string) => (rows[`.retries/${name}`] ? childSignal : bytesOf)(name);
+    const waits = { dueMs: NEVER_MS, awaits: waitsFor.map(signalOf) };
     await clerk.txn(fenced(taken, requeue({ ...taken, job }, waits)));
     for (const [rest, row] of Object.entries(rows))
       await clerk.put(keys.checkpointsOf(id, null) + order + rest, encode({ atMs: 1, ...row }));

@@ -77,7 +77,7 @@ export async function previewRevision(
 /** A store whose lists omit the jobs that have arrived, moved or got an event after `revision`. */
 export function unchangedSince(store: QueueStore, keys: Keys, revision: number): QueueStore {
   const queue = new Access(store, keys, {});
-  const hasKey = async (prefix: string, minModRevision = 0): Promise<boolean> =>
+  const hasKey = async (prefix: string, minModRevision = 1): Promise<boolean> =>
     (await queue.range({ prefix }, { limit: 1, keysOnly: true, minModRevision })).entries.length >
     0;
   /** Each page asks once. */

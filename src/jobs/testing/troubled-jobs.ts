@@ -93,6 +93,7 @@ export async function beginImport(clerk: Clerk, length: number): Promise<void> {
     Promise.all(Array.from({ length }, (_, at) => child(`photo-${at}`, at, optionsOf(at))));
   await workUntil(imports, parent, { delayed: 1 });
   await workUntil(queue(clerk, 'photos'), () => {}, { ready: 0, running: 0 });
+  await workUntil(imports, parent, { delayed: 1 });
 }
 
 /** Stores a ready job as 0.9.0 did. No queue of that namespace may have had a move. */

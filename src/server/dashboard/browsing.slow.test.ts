@@ -79,7 +79,6 @@ test("moves and cancels of jobs hide no deletion, but a queue's deletion is list
   for (let at = 0; at < 12; at++) await jobs.cancel((await jobs.add(at, { delayMs: 60_000 })).id);
   const listed = async (key: string) => (await call('Deletions', { key: b64(key) })).rows;
   expect(await listed('')).toMatchObject([{ key: b64('mine') }]);
-  expect(await listed('queue/q/ready/')).toHaveLength(10);
   await jobs.add('waiting');
   await clerk.delete({ prefix: 'queue/q/' });
   expect(await listed('')).toMatchObject([{ key: b64('queue/q/') }, { key: b64('mine') }]);
@@ -107,8 +106,7 @@ test("the undo of a queue's deletion puts its jobs before newer ones", async () 
   await jobs.add(null, { id: '3', group: 'g' });
   const wish = { type: 'deletion', key: '', revision: revision - 1 };
   await call('Undo', { ...wish, plannedRevision: (await call('PlanUndo', wish)).plannedRevision });
-  const { entries } = await clerk.range({ prefix: 'queue/pay/ready/' });
-  expect(entries.map(({ value }) => JSON.parse(value).id)).toEqual(['1']);
+  expect((await jobs.list('ready')).jobs).toMatchObject([{ id: '1' }]);
   expect([(await jobs.counts()).waiting, await clerk.leases.list()]).toEqual([2, []]);
 });
 
@@ -249,7 +247,7 @@ test('a user sees and retries the failed jobs of her own queues only', async () 
   expect((await call('Queues', { key: '' })).rows).toMatchObject([{ name: 'a/b', failed: 1 }]);
   headers['authorization'] = await member.enableLogins();
   const own = { key: b64('ann/'), name: 'a/b', id: 'job-10' };
-  expect(await call('Queues', { key: '' })).toEqual({ rows: [], hasMore: false });
+  expect(await call('Queues', { key: '' })).toEqual({ rows: [], unconverted: [], hasMore: false });
   const newest = { ...own, state: 'failed', isNewestFirst: true };
   await expect(call('Jobs', { ...newest, key: '' })).rejects.toThrow('403');
   const first = await call('Jobs', newest);

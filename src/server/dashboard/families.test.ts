@@ -132,10 +132,10 @@ test('the search for a deadlock is bounded, and one long line hides none', async
   using _ = lower({ deadlockRowsMax: 200 });
   expect(await deadlock()).toEqual(['from-x > y', 'from-y > x']);
   using _less = lower({ deadlockRowsMax: 50 });
-  const scan = vi.spyOn(clerk, 'scan');
+  const reads = vi.spyOn(clerk, 'txn');
   expect(await deadlockIn(clerk, { name: 'transfers', waiting: 201 })).toBeNull();
   // Each of the two rounds finds the first group, and reads one page of its line.
-  expect(scan).toHaveBeenCalledTimes(4);
+  expect(reads).toHaveBeenCalledTimes(4);
 });
 
 slow('a deadlock through calls of fanOut in two queues is shown in both', async () => {
