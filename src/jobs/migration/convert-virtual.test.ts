@@ -54,7 +54,7 @@ test('jobs keep their priorities and their order, and no old key is left', () =>
     await store(
       scene.clerk,
       old('ready/', 1, 'a'),
-      old('ready/', 2, 'b'),
+      old(later(5), 2, 'b'),
       old('ready/', 3, 'c', {}, '+0000002-'),
       Object.fromEntries(Object.entries(moved).map(([key, job]) => [key, { ...job, priority: 1 }])),
       { 'control/offset': { offset: 5 }, 'busy/g': {} },
@@ -104,7 +104,8 @@ test('a taken job returns with its key, steps, progress and separate data', () =
   }));
 
 test('only a waiting job is woken by its notice, and any event wakes the others', () =>
-  withQueue(async ({ clerk, jobs }) => {
+  withQueue(async (scene) => {
+    const { clerk, jobs } = scene;
     const folder = later(Date.now() + DAY_MS);
     const waits = { runs: 1, waitsFor: ['paid'] };
     await store(
@@ -119,10 +120,11 @@ test('only a waiting job is woken by its notice, and any event wakes the others'
     const states = async (...ids: string[]) =>
       (await Promise.all(ids.map((id) => jobs.inspect(id)))).map((job) => job?.state).join();
     expect(await states('noticed', 'marked', 'waiting', 'delayed')).toBe(
-      'ready,ready,delayed,delayed',
+      'ready,delayed,delayed,delayed',
     );
     for (const id of ['waiting', 'delayed']) await jobs.send(id, 'paid');
     expect(await states('waiting', 'delayed')).toBe('ready,delayed');
+    expect((await starts(scene)).sort()).toEqual(['marked', 'noticed', 'waiting']);
   }));
 
 test('a successor waits for the job before it, although its key sorts first', () =>

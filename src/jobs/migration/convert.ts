@@ -18,7 +18,6 @@ import {
   CONVERSION_KEY,
   dataKeyOf,
   fieldsIn,
-  JOB_FOLDERS,
   type OldPlace,
   type OldStatus,
   pathsOf,
@@ -58,16 +57,17 @@ export async function seal({ store, keys, calls, pass }: OldKeys): Promise<void>
 /** False if another converter was faster. It has then made progress, and the caller may wait. */
 export async function convert(queue: OldKeys): Promise<boolean> {
   while (await takeInCarried(queue));
-  for (const folder of JOB_FOLDERS) if (!(await drain(queue, folder, planJobs))) return false;
-  if (!(await drain(queue, STATUSES, planStatuses))) return false;
+  if (!(await drain(queue, queue.jobKeys(), planJobs))) return false;
+  if (!(await drain(queue, queue.keysIn(STATUSES), planStatuses))) return false;
   const drop: Plan = async (_, rows) => rows.map((row) => ({ row, move: null, steps: [] }));
-  for (const folder of LEFTOVERS) if (!(await drain(queue, folder, drop))) return false;
+  for (const folder of LEFTOVERS)
+    if (!(await drain(queue, queue.keysIn(folder), drop))) return false;
   return await finish(queue);
 }
 
-async function drain(queue: OldKeys, folder: string, plan: Plan): Promise<boolean> {
+async function drain(queue: OldKeys, keys: AsyncGenerator<OldKey>, plan: Plan): Promise<boolean> {
   const isOwn = ({ path }: OldKey) => path !== CONVERSION_KEY;
-  await using source = queue.keysIn(folder);
+  await using source = keys;
   let [waiting, size, isAtEnd] = [[] as OldKey[], PAGE.keysFirst, false];
   for (;;) {
     while (waiting.length < size && !isAtEnd) {
@@ -161,7 +161,7 @@ async function sharesOf(queue: OldKeys, rows: readonly OldRow[]): Promise<Share[
   const places = rows.map(({ path, value }) => placeOf(path, value));
   const each = <T>(spanOf: (place: OldPlace, at: number) => T) => places.map(spanOf);
   const isDelayed = ({ path }: OldPlace): boolean => path.startsWith('later/');
-  const [orders, data, statuses, pointers, notices, marks, [anyRows]] = await Promise.all([
+  const [orders, data, statuses, pointers, notices, [anyRows]] = await Promise.all([
     ordersOf(queue, places),
     queue.values(each((place) => dataKeyOf(keys, place))),
     queue.values(
@@ -178,12 +178,6 @@ async function sharesOf(queue: OldKeys, rows: readonly OldRow[]): Promise<Share[
           ? { prefix: `${root}later-notice/${segment(place.job.id)}/` }
           : null,
       ),
-    ),
-    queue.counts(
-      each((place) => {
-        const { id, suspendedBy } = place.job;
-        return isDelayed(place) && suspendedBy ? `${keys.suspended}${suspendedBy}/${id}` : null;
-      }),
     ),
     queue.counts([{ prefix: keys.checkpoints }]),
   ]);
@@ -202,7 +196,7 @@ async function sharesOf(queue: OldKeys, rows: readonly OldRow[]): Promise<Share[
       data: data[at] ?? null,
       status: statuses[at] ?? null,
       pointer: pointers[at] ?? null,
-      isWoken: Boolean(notices[at] || marks[at]),
+      isWoken: Boolean(notices[at]),
       hasSteps: Boolean(counts[at]),
       // The end of a child is an event that does not count. Each child has a row of attempts.
       events: Math.max(0, (events[at] ?? 0) - (retries[at] ?? 0)),

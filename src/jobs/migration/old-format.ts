@@ -23,8 +23,6 @@ import { withoutWaits } from '../records/writes.ts';
  * docs/internals/RECIPE-FORMAT.md, "Old keys". Anybody may have edited these values.
  */
 
-/** In the order of their conversion. An ordered group's active job thus precedes its line. */
-export const JOB_FOLDERS = ['taken/', 'later/', 'ready/', 'line/', 'failed/'] as const;
 export const STATUSES = 'id/';
 /** Each page of statuses writes this key, so a listener can tell their deletion from a cancel. */
 export const CONVERSION_KEY = 'id/%conversion';
@@ -83,7 +81,7 @@ export interface Surroundings {
   readonly status: string | null;
   /** The value of the key that names the last job of its deduplication key. */
   readonly pointer: string | null;
-  /** It has the notice of an event, or the mark of a recent suspension. */
+  /** It has the notice of an event. */
   readonly isWoken: boolean;
   readonly hasSteps: boolean;
   readonly events: number;

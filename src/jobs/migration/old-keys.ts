@@ -9,6 +9,9 @@ import { LANE_SEPARATOR, sortedPartOf } from './old-format.ts';
 /** A transaction has at most 128 steps, and as many conditions. */
 export const STEPS_MAX = 120;
 
+/** So many delayed jobs get their places among the ready ones. Later ones follow those. */
+const MERGED_KEYS_MAX = 20_000;
+
 const DECODER = new TextDecoder();
 
 export type ConverterStore = Pick<Clerk, 'txn' | 'range' | 'scan' | 'leases'>;
@@ -57,28 +60,51 @@ export class OldKeys {
     this.pass = { key: keys.root + CONVERTER_KEY, version: 0 };
   }
 
+  /**
+   * The keys of all jobs, in the order of their conversion. That order decides among ready jobs from
+   * then on. An ordered group's active job must precede its line.
+   */
+  async *jobKeys(): AsyncGenerator<OldKey> {
+    yield* this.keysIn('taken/');
+    await using delayed = this.keysIn('later/');
+    const soon: OldKey[] = [];
+    while (soon.length < MERGED_KEYS_MAX) {
+      const { done, value } = await delayed.next();
+      if (done) break;
+      soon.push({ path: value.path, run: value.path });
+    }
+    soon.sort((a, b) => byPlace(b, a));
+    for await (const key of this.keysIn('ready/')) {
+      for (let last = soon.at(-1); last && byPlace(last, key) < 0; last = soon.at(-1))
+        yield soon.pop() as OldKey;
+      yield key;
+    }
+    yield* soon.reverse();
+    yield* delayed;
+    yield* this.keysIn('line/');
+    yield* this.keysIn('failed/');
+  }
+
   /** The keys of a folder. The lanes of a group are merged into the order of their jobs. */
   async *keysIn(folder: string): AsyncGenerator<OldKey> {
     const { root } = this.keys;
     // The seal refuses a read of exactly this folder.
     const span = { from: `${root}${folder}\0`, to: afterFolder(root + folder) };
     let [lanes, group, run] = [[] as OldKey[], '', 0];
-    const merged = () =>
-      lanes.sort((a, b) => (sortedPartOf(a.path) < sortedPartOf(b.path) ? -1 : 1));
     for await (const { key } of this.store.scan(span, { ...this.calls, keysOnly: true })) {
       const path = key.slice(root.length);
       const lane = folder === 'line/' ? (path.split('/')[1] ?? '') : '';
       const own = lane.slice(0, lane.lastIndexOf(LANE_SEPARATOR) + 1);
       if (own !== group) {
-        yield* merged();
+        yield* lanes.sort(byPlace);
         [lanes, group] = [[], own];
         run++;
       }
       // The keys of the new queue among the statuses must lie in no run, even if they come later.
       if (own !== '') lanes.push({ path, run: lane });
-      else yield { path, run: folder === 'id/' ? runOfStatus(path) : `${run}/` };
+      else yield { path, run: folder === 'id/' ? runOfStatus(path) : folder + run };
     }
-    yield* merged();
+    yield* lanes.sort(byPlace);
   }
 
   spanOf(run: readonly OldKey[]): Span {
@@ -131,6 +157,10 @@ export class OldKeys {
       return result?.type === 'range' ? result : null;
     });
   }
+}
+
+function byPlace(a: OldKey, b: OldKey): number {
+  return sortedPartOf(a.path) < sortedPartOf(b.path) ? -1 : 1;
 }
 
 function runOfStatus(path: string): string {
