@@ -69,10 +69,10 @@ slow.each([
     await Promise.all(numbers.map((n) => jobs.add([n, 'x'.repeat(6_000)], optionsOf(n))));
     slowed.mockRestore();
     expect(Date.now() - startMs).toBeGreaterThan(5_000);
-    const listed = [];
-    for (const folder of ['ready', 'line'])
-      for await (const { value } of clerk.scan({ prefix: `queue/q/${folder}/` }))
-        listed.push(JSON.parse(value).data[0]);
+    const pages = await Promise.all(
+      (['ready', 'waiting'] as const).map((state) => jobs.list(state, { limit: 600 })),
+    );
+    const listed = pages.flatMap((page) => page.jobs.map(({ data }) => Object(data)[0]));
     expect(listed).toEqual(numbers);
   }),
 );

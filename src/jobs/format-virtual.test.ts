@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { expect, test } from 'vitest';
+import { expect } from 'vitest';
 import { slow } from '../io/testing/tiers.ts';
 import { fanOut, type JobHandler, type JobHandlers, queue } from '../recipes/index.ts';
 import { down, HOUR_MS, withQueue } from './testing/job-scene.ts';
@@ -12,41 +12,6 @@ const handlers: JobHandlers = {
   parent: (_, { child }) => child('part', 'of the child', { name: 'plain', delayMs: HOUR_MS }),
   plain: ({ data }) => data,
 };
-
-test('the new options are stored as in the fixture', async () => {
-  let stored = '';
-  await withQueue(async ({ clerk, jobs }) => {
-    const stop = new AbortController();
-    await jobs.add('of parent', { id: 'parent', name: 'parent' });
-    const working = jobs.work(handlers, { signal: stop.signal });
-    await wait(500);
-    stop.abort();
-    await working;
-    const limited = { name: 'plain', group: 't', groupConcurrency: 1 };
-    for (const id of ['first', 'second']) await jobs.add(`of ${id}`, { ...limited, id });
-    const own = { attempts: 2, jobTimeoutMs: 500, deduplication: { id: 'key' } };
-    await jobs.add('of later', { ...limited, ...own, id: 'later', delayMs: 2 * HOUR_MS });
-    await jobs.schedule('s', { everyMs: 1e12, name: 'plain', data: 'of the schedule' });
-    const { entries } = await clerk.range({ prefix: '' }, { as: 'json' });
-    const names: string[] = [];
-    const older = (field: string, value: unknown) =>
-      ['given', 'seenPosition', 'isObserved'].includes(field) ? undefined : value;
-    stored = JSON.stringify(Object.fromEntries(entries.map((e) => [e.key, e.value])), older, 2)
-      .replace(/\d{16}-[0-9a-f]{15}-\w{8}/g, (order) => `ORDER-${numberOf(names, order)}`)
-      // The fixture is that of release 0.5.0, which stored neither a depth nor those fields.
-      .replace(/(?<=ORDER-2-0001)-1/g, '')
-      .replace(/(?<!\w)[0-9a-f]{15}-1/g, 'child')
-      .replace(/(?<=suspended\/|"suspendedBy": ")[0-9a-f]{15}\/-?\d+/g, 'fedcba987654321/0')
-      .replace(/(?<=(?<!every)Ms": |\/00)\d{13}/g, '1000000000000');
-  });
-  const sorted = Object.entries(JSON.parse(stored)).sort(([a], [b]) => (a < b ? -1 : 1));
-  const text = `${JSON.stringify(Object.fromEntries(sorted), null, 2)}\n`;
-  await expect(text).toMatchFileSnapshot(FIXTURE);
-});
-
-function numberOf(names: string[], name: string): number {
-  return names.includes(name) ? names.indexOf(name) + 1 : names.push(name);
-}
 
 slow('the jobs of the fixture finish', () =>
   withQueue(async ({ clerk, jobs, end }) => {

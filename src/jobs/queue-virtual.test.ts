@@ -6,7 +6,6 @@ import { type CallOptions, Clerk, KvError } from '../client/index.ts';
 import { slow } from '../io/testing/tiers.ts';
 import { type JobHandler, type Queue, queue, type WorkOptions } from '../recipes/index.ts';
 import { withVirtualCluster } from '../sim/app/index.ts';
-import { failJobs } from './testing/failed-jobs.ts';
 
 /* The queue's promises about time, on a virtual clock. */
 
@@ -39,7 +38,7 @@ slow.each([1, 4])('a job that kills its workers fails alone, with %i attempts', 
     const ids = await addJobs(jobs, 6);
     const handler: JobHandler = async ({ data }) => {
       await wait(500);
-      if (data === 2) await expire(clerk, 'queue/q/worker/');
+      if (data === 2) await expire(clerk, 'queue/q/control/worker/');
       await wait(500);
     };
     const stop = work(jobs, handler, { concurrency: 6, attempts });
@@ -227,57 +226,3 @@ test('five workers keep one rate, and use it', () =>
     await clock.advance(4_000);
     expect(await leftovers(clerk)).toEqual([]);
   }));
-
-/** Fills every folder, deletes the key with this index, and checks the end. Returns its folder. */
-async function deleteOne(
-  clerk: Clerk,
-  at: number,
-  isRestarted: boolean,
-): Promise<string | undefined> {
-  const jobs = queue(clerk, 'q');
-  await failJobs(jobs, ['failed'], 'no luck');
-  for (const id of ['a1', 'a2', 'b1', 'b2']) await jobs.add(1, { id, group: id.charAt(0) });
-  await jobs.add(1, { id: 'later', delayMs: 70_000 });
-  const handler: JobHandler = async ({ id, group }, { tx, step }) => {
-    await step('first', () => 1);
-    await wait(2_000);
-    tx.append(`log/${group}`, id);
-  };
-  const options = { attempts: 1, graceMs: 0, leaseTtlMs: 600_000 };
-  let stop = work(jobs, handler, options);
-  await wait(1_000);
-  if (isRestarted) await stop();
-  const { key = 'none', value = '{}' } =
-    (await clerk.range({ prefix: 'queue/' })).entries[at] ?? {};
-  await clerk.delete(key);
-  if (isRestarted) {
-    for (const group of 'ab') await jobs.add(1, { id: `${group}3`, group });
-    stop = work(jobs, handler, { ...options, concurrency: 5 });
-  }
-  const lost: string = JSON.parse(value).id;
-  await wait(45_000);
-  for (const id of ['failed', 'a1', 'a2', 'b1', 'b2', 'later']) {
-    expect((await jobs.status(id)) === null, `${id} without ${key}`).toBe(id === lost);
-  }
-  await wait(50_000);
-  await stop();
-  await jobs.discard('failed');
-  const logs = (isRestarted ? ['a1a2a3', 'b1b2b3'] : ['a1a2', 'b1b2']).map((log) =>
-    log.replace(lost, ''),
-  );
-  expect([await clerk.getMany(['log/a', 'log/b']), await leftovers(clerk)], key).toEqual([
-    logs,
-    [],
-  ]);
-  return key.split('/')[2];
-}
-
-slow('the queue is repaired after the deletion of any one key, with or without a worker', () =>
-  withVirtualCluster(async ({ clerk }) => {
-    const cases = Array.from({ length: 32 }, (_, n) =>
-      deleteOne(clerk.within(`${n}/`), n >> 1, n % 2 === 1),
-    );
-    const folders = [...new Set(await Promise.all(cases))].join(' ').trim();
-    expect(folders).toBe('busy checkpoint failed id later line ready taken worker');
-  }),
-);

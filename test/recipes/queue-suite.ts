@@ -37,7 +37,7 @@ export async function leftovers(clerk: Clerk): Promise<string[]> {
   const { entries } = await clerk.range({ prefix: 'queue/' }, { keysOnly: true });
   return entries
     .map(({ key }) => key)
-    .filter((key) => !/^queue\/[^/]+\/(id\/|cancelled\/|control\/settings$)/.test(key));
+    .filter((key) => !/^queue\/[^/]+\/(id\/|cancelled\/|control\/(settings|queue)$)/.test(key));
 }
 
 /** The queue's behaviour on any store. `fresh` makes a clerk in an empty namespace. */

@@ -6,8 +6,11 @@ import {
   type MessageOf,
   MessageType,
   message,
+  nullOn,
   ProtoReader,
   ProtoWriter,
+  utf8Bytes,
+  utf8String,
 } from '../../lib/index.ts';
 import { JOBS } from '../codec/queues.ts';
 import { uint } from '../codec/tables.ts';
@@ -18,10 +21,12 @@ import type { LimitQueue, PauseQueue, RestoreJob } from './moves.ts';
  * A copy that has only keys, such as an export or a file for etcd, *carries* each job in a key
  * below `control/carried/`. The keys sort in the order in which their moves must run.
  *
- *   value   "carried1" Jobs      the protobuf message, without a root
+ *   {"carried":1,"moves":"…"}      the protobuf message Jobs without a root, in base64
+ *
+ * It is JSON, so programs that read all keys as text go on working until the conversion.
  */
 
-const HEAD = Uint8Array.from('carried1', (letter) => letter.charCodeAt(0));
+const [HEAD, TAIL] = ['{"carried":1,"moves":"', '"}'];
 const TYPES: readonly string[] = ['restore', 'limit', 'pause'];
 
 export type CarriedMove = RestoreJob | LimitQueue | PauseQueue;
@@ -29,17 +34,17 @@ export type CarriedMove = RestoreJob | LimitQueue | PauseQueue;
 export function encodeCarried(moves: readonly CarriedMove[]): Uint8Array {
   const writer = new ProtoWriter();
   JOBS.write(writer, { type: 'jobs', root: EMPTY_BYTES, moves });
-  const body = writer.finish();
-  const value = new Uint8Array(HEAD.length + body.length);
-  value.set(HEAD);
-  value.set(body, HEAD.length);
-  return value;
+  return utf8Bytes(HEAD + writer.finish().toBase64() + TAIL);
 }
 
-/** The moves are views of the value. @throws DecodeError */
+/** @throws DecodeError */
 export function decodeCarried(value: Uint8Array): readonly CarriedMove[] {
-  if (!HEAD.every((byte, at) => value[at] === byte)) throw new DecodeError('no carried job', 0);
-  const { moves } = JOBS.read(new ProtoReader(value.subarray(HEAD.length), MESSAGE_DEPTH_MAX));
+  const text = utf8String(value) ?? '';
+  const coded = text.slice(HEAD.length, -TAIL.length);
+  const isFramed = text.startsWith(HEAD) && text.endsWith(TAIL);
+  const body = isFramed ? nullOn(SyntaxError, () => Uint8Array.fromBase64(coded)) : null;
+  if (body === null) throw new DecodeError('no carried job', 0);
+  const { moves } = JOBS.read(new ProtoReader(body, MESSAGE_DEPTH_MAX));
   if (moves.every(({ type }) => TYPES.includes(type))) return moves as CarriedMove[];
   throw new DecodeError('a carried job has another move', HEAD.length);
 }

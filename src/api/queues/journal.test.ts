@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { bytesKey, DecodeError, nullOn, utf8Bytes, utf8String } from '../../lib/index.ts';
 import { decodeJournal, JOB_CHANGES, JournalWriter } from './journal.ts';

@@ -1,15 +1,20 @@
 import { getEventListeners } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, expectTypeOf, test, vi } from 'vitest';
+import { MOVES } from '../../api/index.ts';
 import { Clerk } from '../../client/index.ts';
 import { slow } from '../../io/testing/tiers.ts';
+import { Keys } from '../format/index.ts';
 import { followJob, type JobChanges, type JobStatus, watchJobs } from '../index.ts';
 import { namedQueue } from '../named-queue.ts';
 import { queue } from '../queue.ts';
+import { movesOn } from '../records/writes.ts';
 import { down, withJob, withQueue } from '../testing/job-scene.ts';
 
 const NEW = { state: 'pending', attempts: 0 };
 const DONE = { done: true, value: undefined };
+
+const running = (status: object): object => ({ ...status, isRunning: true });
 
 async function all<T>(values: AsyncIterable<T>): Promise<T[]> {
   const found: T[] = [];
@@ -43,8 +48,10 @@ slow('followJob gives each different status once, and ends with the job', () =>
     );
     const retrying = { state: 'pending', attempts: 1, error: '503', progress: 2 };
     const done = { state: 'done', attempts: 2, result: 'result' };
-    const reports = (status: object) => [1, 2].map((progress) => ({ ...status, progress }));
-    expect(await statuses).toEqual([NEW, ...reports(NEW), retrying, ...reports(retrying), done]);
+    const reports = (status: object) =>
+      [1, 2].map((progress) => ({ ...running(status), progress }));
+    const run = (status: object) => [status, running(status), ...reports(status)];
+    expect(await statuses).toEqual([...run(NEW), ...run(retrying), done]);
     expect(await all(followJob(jobs, 'a'))).toEqual([done]);
     expect(await all(followJob(jobs, 'unknown'))).toEqual([null]);
   }),
@@ -62,7 +69,10 @@ slow('followJob ends at a cancel or a failure, also if the id goes on', () =>
     await stop();
     await jobs.retry('a');
     expect(await all(cancelled)).toEqual([null]);
-    expect(await all(failed)).toEqual([{ state: 'failed', attempts: 1, error: '503' }]);
+    expect(await all(failed)).toEqual([
+      running(NEW),
+      { state: 'failed', attempts: 1, error: '503' },
+    ]);
   }),
 );
 
@@ -77,13 +87,15 @@ slow('a cancel gives null also if the job keeps its history', () =>
   }),
 );
 
-slow('after a compaction, followJob skips to the present status', () =>
-  withJob(async ({ clerk, jobs, work, end }) => {
+slow('a follower with too many unread changes skips to the present status', () =>
+  withJob(async ({ jobs, work, end }) => {
     const follower = followJob(jobs, 'a');
     await follower.next();
-    work((_, { progress }) => progress(1).then(() => 7));
+    work(async (_, { progress }) => {
+      for (let n = 0; n < 1_001; n++) await progress(n);
+      return 7;
+    });
     await end();
-    await compact(clerk);
     expect(await all(follower)).toEqual([{ state: 'done', attempts: 1, result: 7 }]);
   }),
 );
@@ -152,11 +164,12 @@ slow('watchJobs gives the changes of its queue in order, and resumes at each rev
     work(() => 7);
     await end();
     const changes = () => batches.flatMap((batch) => batch.changes);
-    while (changes().length < 5) batches.push(await batchOf(watch));
+    while (changes().length < 6) batches.push(await batchOf(watch));
     expect(changes()).toEqual([
       { id: 'a', status: NEW },
       { id: 'é/%2F', status: NEW },
       { id: 'é/%2F', status: null },
+      { id: 'a', status: running(NEW) },
       { id: 'a', status: { state: 'done', attempts: 1, result: 7 } },
       { id: 'a', status: null },
     ]);
@@ -203,19 +216,19 @@ slow('watchJobs gives the changes before a foreign value, and says how to pass i
     const watch = await watchJobs(jobs);
     await watch.next();
     await jobs.add(1, { id: 'before' });
-    const { revision } = await clerk.put('queue/q/id/foreign', 'text');
+    const { revision } = await clerk.put('queue/q/id/%journal', 'text');
     await jobs.add(1, { id: 'after' });
     expect(await batchOf(watch)).toMatchObject({
       revision: revision - 1,
       changes: [{ id: 'before' }],
     });
-    await expect(watch.next()).rejects.toThrow(new RegExp(`id/foreign.* ${revision + 1}$`));
+    await expect(watch.next()).rejects.toThrow(new RegExp(`other data.* ${revision + 1}$`));
     const resumed = await watchJobs(jobs, { fromRevision: revision + 1 });
     expect((await batchOf(resumed)).changes).toMatchObject([{ id: 'after' }]);
   }),
 );
 
-slow('a reader that pauses causes no requests, and then gets bounded batches', () =>
+slow('a reader that pauses decodes nothing, and then gets bounded batches', () =>
   withJob(async ({ jobs, work, end }) => {
     const [watch, follower] = [await watchJobs(jobs), followJob(jobs, 'a')];
     await Promise.all([watch.next(), follower.next()]);
@@ -229,12 +242,12 @@ slow('a reader that pauses causes no requests, and then gets bounded batches', (
     expect(decoded).toEqual([]);
     await end();
     let changes = 0;
-    while (changes < 1_501) {
+    while (changes < 1_502) {
       const batch = await batchOf(watch);
       expect(JSON.stringify(batch).length).toBeLessThan(3 * 2 ** 20);
       changes += batch.changes.length;
     }
-    expect([changes, (await all(follower)).length]).toEqual([1_501, 1_501]);
+    expect([changes, (await all(follower)).length]).toEqual([1_502, 1]);
   }),
 );
 
@@ -298,12 +311,30 @@ test.each([
   }),
 );
 
-test('a commit that removes many ids comes in parts, and only the last has its revision', () =>
+test('a listener learns that its queue was deleted, but not that it has become empty', () =>
+  withJob(async ({ clerk, jobs }) => {
+    const watch = await watchJobs(jobs);
+    await jobs.cancel('a');
+    await sleep(20_000);
+    expect(await clerk.get('queue/q/id/%journal')).toBeNull();
+    await jobs.add(1, { id: 'b' });
+    await clerk.delete({ prefix: 'queue/q/' });
+    const ids: string[] = [];
+    const read = async () => {
+      for await (const { changes } of watch) ids.push(...changes.map(({ id }) => id));
+    };
+    await expect(read()).rejects.toThrow('the queue was deleted');
+    expect(ids).toEqual(['a', 'b']);
+  }));
+
+test('a commit that returns many jobs comes in parts, and only the last has its revision', () =>
   withQueue(async ({ clerk, jobs }) => {
     await Promise.all(Array.from({ length: 300 }, () => jobs.add(null)));
+    const { id: lease } = await clerk.lease({ ttlMs: 60_000 });
+    await clerk.txn({ success: [movesOn(new Keys('q'), [{ ...MOVES.take, lease, slots: 300 }])] });
     const watch = await watchJobs(jobs);
     const { revision: before } = await batchOf(watch);
-    await clerk.delete({ prefix: 'queue/q/id/' });
+    await clerk.leases.revoke(lease);
     const parts = [await batchOf(watch), await batchOf(watch), await batchOf(watch)];
     expect(parts.map(({ revision, changes }) => [revision - before, changes.length])).toEqual([
       [0, 100],
@@ -318,5 +349,5 @@ test("'oldest' begins after a compaction, so a listener needs no first commit", 
     work(() => {});
     await end();
     const { changes } = await batchOf(await watchJobs(jobs, { fromRevision: 'oldest' }));
-    expect(changes).toMatchObject([{ id: 'a', status: { state: 'done' } }]);
+    expect(changes).toMatchObject([{ id: 'a' }, { id: 'a', status: { state: 'done' } }]);
   }));

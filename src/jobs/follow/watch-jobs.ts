@@ -1,4 +1,4 @@
-import { decodeJournal, KvError } from '../../api/index.ts';
+import { KvError } from '../../api/index.ts';
 import type { CallOptions, Clerk, Watch } from '../../client/index.ts';
 import { InterruptibleGenerator } from '../../client/internal.ts';
 import { onAbort } from '../../io/index.ts';
@@ -11,9 +11,9 @@ import {
   SIGNAL,
   withoutTimeout,
 } from '../../work/index.ts';
-import { idOf, type JobStatus, type Keys } from '../format/index.ts';
+import { idOf, ifReadable, type JobStatus, type Keys } from '../format/index.ts';
 import { asJournalEvents, converting, spanWithOldChanges } from '../migration/index.ts';
-import { statusAfter } from '../producer/journal.ts';
+import { linesOf, statusAfter } from '../producer/journal.ts';
 import { Access } from '../records/access.ts';
 
 /** Options of `watchJobs`. */
@@ -133,15 +133,19 @@ async function* batchesOf(
     for (const event of asJournalEvents(keys, batch.events)) {
       const revision = event.type === 'put' ? event.entry.modRevision : event.revision;
       const value = event.type === 'put' ? event.entry.value : EMPTY_BYTES;
-      const commit = event.type === 'put' ? changesIn(keys, value) : [];
+      const commit = event.type === 'put' ? changesIn(keys, value) : null;
       const fits =
+        commit !== null &&
         changes.length + commit.length <= BATCH.changesMax &&
         bytes + value.length <= BATCH.bytesMax;
-      if ((!fits || event.type === 'delete') && changes.length > 0) {
+      if (!fits && changes.length > 0) {
         yield { revision: revision - 1, changes };
         [changes, bytes] = [[], 0];
       }
-      if (event.type === 'delete') await refuseDeletion(clerk, keys, revision);
+      if (commit === null) {
+        await refuseUnlessClosed(clerk, keys, event.type, revision);
+        continue;
+      }
       while (commit.length > UNSPLIT_CHANGES_MAX)
         yield { revision: revision - 1, changes: commit.splice(0, BATCH.changesMax) };
       changes.push(...commit);
@@ -151,23 +155,32 @@ async function* batchesOf(
   }
 }
 
-function changesIn(keys: Keys, journal: Uint8Array): JobChange[] {
-  return decodeJournal(journal)
-    .filter(({ change }) => change !== 'closed')
-    .map((line) => ({ id: idOf(line), status: statusAfter(keys, line) }));
+/** Null for a value that somebody has written by hand. */
+function changesIn(keys: Keys, journal: Uint8Array): JobChange[] | null {
+  const lines = linesOf(journal)?.filter(({ change }) => change !== 'closed');
+  return (
+    ifReadable(() => lines?.map((line) => ({ id: idOf(line), status: statusAfter(keys, line) }))) ??
+    null
+  );
 }
 
 /** An empty queue deletes its journal itself. Any other deletion removes jobs without a line. */
-async function refuseDeletion(clerk: Clerk, keys: Keys, revision: number): Promise<void> {
-  const last = await clerk.get(keys.journal, {
-    as: 'bytes',
-    revision: revision - 1,
-    ...withoutTimeout(undefined),
-  });
-  if (last !== null && decodeJournal(last).at(-1)?.change === 'closed') return;
-  const said = `the queue was deleted at revision ${revision}, so all its jobs are gone`;
-  const advice = `To go on, forget them, and give watchJobs the fromRevision ${revision + 1}`;
-  throw new KvError('INVALID_ARGUMENT', `${keys.what}: watchJobs: ${said}. ${advice}`);
+async function refuseUnlessClosed(
+  clerk: Clerk,
+  keys: Keys,
+  type: 'put' | 'delete',
+  revision: number,
+): Promise<void> {
+  const before = { as: 'bytes', revision: revision - 1, ...withoutTimeout(undefined) } as const;
+  const last = type === 'delete' ? await clerk.get(keys.journal, before) : null;
+  if (last !== null && linesOf(last)?.at(-1)?.change === 'closed') return;
+  const said =
+    type === 'delete'
+      ? 'the queue was deleted, so all its jobs are gone'
+      : `the key ${JSON.stringify(keys.journal)} holds other data`;
+  throw keys.invalid(
+    `watchJobs: ${said}. To go on, give watchJobs the fromRevision ${revision + 1}`,
+  );
 }
 
 function explained(keys: Keys, cause: unknown): unknown {

@@ -18,6 +18,7 @@ export {
   fanOutStates,
   indexName,
 } from './fan-out.ts';
+export * from './job.ts';
 export {
   afterFolder,
   FOREIGN,
@@ -26,13 +27,14 @@ export {
   guardName,
   idBytes,
   Keys,
-  workerNameOf,
   NEVER_MS,
+  nameBytes,
   QUEUES,
   SECTIONS,
   type Section,
   unescaped,
   unreadable,
+  workerNameOf,
 } from './keys.ts';
 export {
   nameOf,
@@ -89,4 +91,3 @@ export {
   storedWorkerOf,
   withField,
 } from './values.ts';
-export * from './job.ts';

@@ -66,7 +66,7 @@ export class Keys {
     this.name = name;
     this.what = `queue ${JSON.stringify(name)}`;
     this.root = `${namespace}${QUEUES}${segment(name)}/`;
-    this.rootBytes = utf8Bytes(this.root);
+    this.rootBytes = nameBytes(this.root);
     this.journal = `${this.root}id/%journal`;
     this.workers = `${this.root}control/worker/`;
     this.cancelled = `${this.root}cancelled/`;
@@ -131,7 +131,14 @@ export function workerNameOf(lease: bigint): string {
 
 /** A job's id as moves name it. */
 export function idBytes(id: string): Uint8Array {
-  return utf8Bytes(segment(id));
+  return nameBytes(segment(id));
+}
+
+/** @throws KvError INVALID_ARGUMENT for a name that would get the bytes of another one. */
+export function nameBytes(name: string): Uint8Array {
+  if (name.isWellFormed()) return utf8Bytes(name);
+  const said = `the name ${JSON.stringify(name)} is not valid Unicode`;
+  throw new KvError('INVALID_ARGUMENT', `${said}, because it has half of a surrogate pair`);
 }
 
 /** The first key after all keys of a prefix that ends with a slash. */

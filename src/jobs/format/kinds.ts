@@ -29,7 +29,7 @@ type Folder = (typeof FOLDERS)[number];
 const VALUES: Readonly<Partial<Record<Folder, RegExp>>> = {
   cancelled: /^\{"v":\d+,"cancelledFrom":/,
   checkpoint: /^\{"v":\d+,"atMs":/,
-  control: /^(\{"v":\d+,"(holder|runs|suspendedMs|nextMs|settings)":|\{"cluster":"|carried\d)/,
+  control: /^(\{"v":\d+,"(holder|runs|suspendedMs|nextMs|settings)":|\{"(cluster|carried)":)/,
 };
 const JOURNAL = 'id/%journal';
 

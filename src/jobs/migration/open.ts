@@ -145,7 +145,10 @@ export function openQueue(
   if (!waits && nowMs - (seenMs.get(name) ?? -Infinity) < KNOWN_MS) return null;
   const queue = new Access(converting(context.clerk, keys), keys, calls);
   const opening = waits ? openForWork(context, queue) : queue.look({ statusOnly: true });
-  return opening.then(() => {
+  // A user who may only write the queue cannot convert it either. Its write then tells more.
+  const tolerate = (error: unknown) =>
+    !waits && hasCode(error, 'PERMISSION_DENIED') ? null : Promise.reject(error);
+  return opening.catch(tolerate).then(() => {
     if (seenMs.size >= NAMES_IN_MEMORY_MAX) seenMs.clear();
     seenMs.set(name, nowMs);
   });

@@ -3,21 +3,19 @@ import { inspect } from 'node:util';
 import { expect, test } from 'vitest';
 import { slow, some } from '../../io/testing/tiers.ts';
 import { queue } from '../../recipes/index.ts';
-import { down, HOUR_MS, withQueue } from '../testing/job-scene.ts';
+import { down, withQueue } from '../testing/job-scene.ts';
 
 const once = { deduplication: { id: 'doc' } };
 const last = { deduplication: { id: 'doc', replace: true } };
 
 some.each(['completes', 'fails', 'is cancelled'])('a key blocks until its job %s', (how) =>
-  withQueue(async ({ clerk, jobs, work }) => {
+  withQueue(async ({ jobs, work }) => {
     const both = await Promise.all([jobs.add(1, once), jobs.add(2, once)]);
     const [{ id }] = both;
     expect(both).toEqual([true, false].map((added) => ({ id, added })));
     work(() => wait(1_000).then(() => how === 'fails' && down()), { attempts: 1, onError() {} });
     expect(await wait(500).then(() => jobs.add(3, once))).toEqual({ id, added: false });
     await (how === 'is cancelled' ? jobs.cancel(id) : wait(1_000));
-    const { count } = await clerk.range({ prefix: 'queue/q/control/unique/' });
-    expect(count).toBe(how === 'fails' ? 1 : 0);
     expect(await jobs.add(4, once)).toMatchObject({ added: true });
   }),
 );
@@ -96,19 +94,6 @@ slow('a handler of a group can debounce in its transaction, and its group goes o
     const { id } = await jobs.add('old', last);
     work(({ id: own, data }, { tx }) => (data === 'edit' ? jobs.add(own, { ...last, tx }) : data));
     expect([await end(), await end(id)]).toEqual([{ id, added: false, replaced: true }, 'a']);
-  }),
-);
-
-slow('a key that has outlasted its job blocks nothing, and is deleted', () =>
-  withQueue(async ({ clerk, jobs, work }) => {
-    for (const key of ['doc', 'other'])
-      await clerk.put(`queue/q/control/unique/${key}`, '{"v":1,"jobId":"gone"}');
-    expect(await jobs.add(1, once)).toMatchObject({ added: true });
-    await wait(
-      11 * 60_000,
-      work(() => 1, { leaseTtlMs: HOUR_MS }),
-    );
-    expect((await clerk.range({ prefix: 'queue/q/control/' })).count).toBe(0);
   }),
 );
 

@@ -2,7 +2,7 @@ import { decodeJournal, type JournalLine } from '../../api/index.ts';
 import type { Clerk, Watch } from '../../client/index.ts';
 import { HINTS, runOutside } from '../../client/internal.ts';
 import { abortable, onAbort } from '../../io/index.ts';
-import { equalBytes } from '../../lib/index.ts';
+import { DecodeError, equalBytes, nullOn } from '../../lib/index.ts';
 import { contextOf, hasCode, perClerk, withoutTimeout } from '../../work/index.ts';
 import {
   idBytes,
@@ -91,6 +91,11 @@ export async function* versionsOf(
   }
 }
 
+/** Null for a value that somebody has written by hand. It changes no job. */
+export function linesOf(journal: Uint8Array): JournalLine[] | null {
+  return nullOn(DecodeError, () => decodeJournal(journal));
+}
+
 /** Null if the job is gone. */
 export function statusAfter(keys: Keys, line: JournalLine): JobStatus | null {
   return line.change === 'removed' || line.change === 'expired' ? null : statusOf(keys, line);
@@ -118,7 +123,10 @@ class Inbox {
   }
 
   push(change: Change): void {
-    if (this.#changes.push(change) > UNREAD_MAX) this.#changes = [null];
+    if (this.#changes.push(change) > UNREAD_MAX) {
+      this.#changes = [null];
+      this.#feed?.remove(this);
+    }
     this.#wake();
   }
 
@@ -181,7 +189,7 @@ class Feed {
       for (const event of events) {
         if (event.type === 'delete') return;
         const { value, modRevision: revision } = event.entry;
-        for (const line of decodeJournal(value))
+        for (const line of linesOf(value) ?? [])
           for (const inbox of this.#inboxes.get(textIn(line.id)) ?? [])
             inbox.push({ line, revision });
       }

@@ -1,4 +1,6 @@
 import { expect, test } from 'vitest';
+import { Keys } from '../format/index.ts';
+import { Access } from '../records/access.ts';
 import { withQueue } from '../testing/job-scene.ts';
 import type { AddOptions } from './options.ts';
 
@@ -6,17 +8,17 @@ const deduplication = { id: 'a', replace: true };
 const LANES = { group: 'g', groupConcurrency: 2 };
 
 test.each<[AddOptions, AddOptions, object]>([
-  [LANES, { ...LANES, groupConcurrency: 7 }, { limit: { concurrency: 7 } }],
-  [{ keepHistory: true }, { keepHistory: false }, { given: ['keepHistory'] }],
+  [LANES, { ...LANES, groupConcurrency: 7 }, { groupConcurrency: 7 }],
+  [{ keepHistory: true }, { keepHistory: false }, { keepHistory: false }],
   [{ keepMs: 5_000 }, { keepMs: 9_000, keepHistory: true }, { keepMs: 9_000, keepHistory: true }],
-  [{ ...LANES, keepMs: 5_000 }, { delayMs: 5_000 }, { keepMs: 5_000, limit: { concurrency: 2 } }],
+  [{ ...LANES, keepMs: 5_000 }, { delayMs: 5_000 }, { keepMs: 5_000, groupConcurrency: 2 }],
   [{ group: 'g' }, { group: 'g' }, { group: 'g' }],
 ])('a job of %j that is replaced with %j has %j', (first, second, fields) =>
   withQueue(async ({ clerk, jobs }) => {
-    await jobs.add(1, { ...first, deduplication });
+    const { id } = await jobs.add(1, { ...first, deduplication });
     await jobs.add(2, { ...second, deduplication });
-    const { entries } = await clerk.range({ prefix: 'queue/q/ready/' }, { as: 'json' });
-    expect(entries).toMatchObject([{ value: { ...fields, data: 2 } }]);
+    const found = await new Access(clerk, new Keys('q'), {}).find(id);
+    expect(found?.job).toMatchObject({ ...fields, json: '2' });
   }),
 );
 

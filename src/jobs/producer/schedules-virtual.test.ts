@@ -20,7 +20,7 @@ slow('each due time adds one job, through upserts and a change, until the remova
     expect([await jobs.unschedule('a/b'), await jobs.unschedule('a/b')]).toEqual([true, false]);
     await wait(5_000);
     expect(ran).toEqual(['y2', 'y2', 'y2']);
-    expect((await clerk.range({ prefix: 'queue/q/control/' })).count).toBe(0);
+    expect((await clerk.range({ prefix: 'queue/q/control/due/' })).count).toBe(0);
   }),
 );
 
@@ -73,6 +73,8 @@ slow('clear empties a running queue, and leaves running jobs and other names', (
     expect(await jobs.clear(['ready', 'delayed', 'waiting'])).toBe(280);
     expect([await end('7'), await end()]).toEqual([expect.stringContaining('cancelled'), 'done']);
     expect(await jobs.clear('done')).toBe(1);
+    // An empty queue removes itself.
+    await wait(20_000);
     const { entries } = await clerk.range({ prefix: 'queue/q/' }, { keysOnly: true });
     expect(entries.filter(({ key }) => !/cancelled|worker|running/.test(key))).toEqual([]);
   }),

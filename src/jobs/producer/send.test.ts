@@ -1,63 +1,52 @@
-import { expect, test } from 'vitest';
-import { KvError } from '../../api/index.ts';
-import { beforeTxn, queueScene, sharedMember } from '../../recipes/testing/races.ts';
-import { NEVER_MS, type StoredJob } from '../format/index.ts';
-import { write } from '../run/context.ts';
-import { suspend } from '../transitions/moves.ts';
-
-/* `send` wakes a job in the commit of its event, or leaves a notice for the workers. */
+import { expect, test, vi } from 'vitest';
+import { utf8Bytes } from '../../lib/index.ts';
+import { queueScene, sharedMember } from '../../recipes/testing/races.ts';
+import { childSignal, encode, NEVER_MS } from '../format/index.ts';
+import { fenced, requeue } from '../records/writes.ts';
 
 const newClerk = sharedMember();
 
-/** The job `a` waits for the event `paid`, and a registered worker does nothing. */
-async function waiting(fields: Partial<StoredJob> = {}) {
+/** The job `a` is suspended until this signal. */
+async function waiting(signal = utf8Bytes('paid'), dueMs = NEVER_MS) {
   const scene = await queueScene(newClerk());
-  const { clerk, keys, context, jobs, keysIn } = scene;
-  await clerk.put(`${keys.workers}w`, '{}');
-  const { entry, job } = await scene.take();
-  const place = { entry, job: { ...job, ...fields } };
-  await write(context, suspend(keys, place, { dueMs: NEVER_MS, waitsFor: ['paid'] }, Date.now()));
-  async function send(name = 'paid'): Promise<[string | undefined, number]> {
-    expect(await jobs.send('a', name)).toEqual({ sent: true, reason: null });
-    return [(await jobs.inspect('a'))?.state, (await keysIn(keys.notices)).length];
+  const taken = await scene.take();
+  await scene.clerk.txn(fenced(taken, requeue(taken, { dueMs, awaits: [signal] })));
+  const put = (section: 'retries' | 'waits', row: object) =>
+    scene.clerk.put(
+      `${scene.keys.checkpointsOf('a', taken.order, section)}paid`,
+      encode({ atMs: 1, ...row }),
+    );
+  async function send(name = 'paid'): Promise<unknown[]> {
+    return [(await scene.jobs.send('a', name)).reason, (await scene.jobs.inspect('a'))?.state];
   }
-  return { ...scene, send };
+  return { ...scene, put, send };
 }
 
-test('an awaited event makes its job ready, and another one does not', async () => {
-  expect(await (await waiting()).send()).toEqual(['ready', 0]);
-  expect(await (await waiting()).send('other')).toEqual(['delayed', 1]);
-});
-
-test('without a worker, the job stays delayed and due', async () => {
-  const { clerk, keys, jobs, send } = await waiting();
-  await clerk.delete(`${keys.workers}w`);
-  expect(await send()).toEqual(['delayed', 1]);
-  expect(await jobs.counts()).toMatchObject({ ready: 0, delayed: 1 });
-});
-
-test('an event leaves a notice if its job has moved since the reads', async () => {
+test('an awaited event makes its job ready in one command, and another one does not', async () => {
   const { clerk, jobs, send } = await waiting();
-  beforeTxn(clerk, () => jobs.reschedule('a', 3_600_000));
-  expect(await send()).toEqual(['delayed', 1]);
+  expect(await send('other')).toEqual([null, 'delayed']);
+  using txn = vi.spyOn(clerk, 'txn');
+  await jobs.send('a', 'paid');
+  expect(txn).toHaveBeenCalledOnce();
+  expect(await send()).toEqual(['duplicate', 'ready']);
 });
 
-test('a sender leaves a large job to the workers', async () => {
-  const { send } = await waiting({ data: 'x'.repeat(20_000) });
-  expect(await send()).toEqual(['delayed', 1]);
+test('an event cannot stand for the end of a child', async () => {
+  const { put, send } = await waiting(childSignal('paid'));
+  await put('retries', { child: { queue: 'q', id: 'b' } });
+  expect(await send()).toEqual(['duplicate', 'delayed']);
 });
 
-test.each(['PERMISSION_DENIED', 'TOO_LARGE', 'NO_SPACE'] as const)(
-  'an event is sent alone if the move of its job meets %s',
-  async (code) => {
-    const { clerk, send } = await waiting();
-    beforeTxn(clerk, () => Promise.reject(new KvError(code, 'refused')));
-    expect(await send()).toEqual(['delayed', 1]);
-  },
-);
+test('an event after its timeout is late, although no worker has seen that', async () => {
+  const dueMs = Date.now() + 60_000;
+  const { put, send } = await waiting(undefined, dueMs);
+  await put('waits', { dueMs });
+  using _ = vi.spyOn(Date, 'now').mockReturnValue(dueMs + 1);
+  expect(await send()).toEqual(['late', 'delayed']);
+});
 
-test('an event is sent although its job is unreadable', async () => {
-  const { clerk, keys, jobs, keysIn } = await waiting();
-  for (const key of await keysIn(keys.later)) await clerk.put(key, 'edited');
-  expect((await jobs.send('a', 'paid')).sent).toBe(true);
+test('half of a surrogate pair names no job and no event', async () => {
+  const { jobs } = await waiting();
+  for (const call of [() => jobs.send('a', '\ud800'), () => jobs.status('\ud800')])
+    await expect(call()).rejects.toThrow('not valid Unicode');
 });

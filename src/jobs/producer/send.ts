@@ -9,6 +9,7 @@ import {
   idBytes,
   type Keys,
   type Located,
+  nameBytes,
   type Section,
   storedEventOf,
   storedWaitOf,
@@ -136,7 +137,7 @@ function checked(
 function moveOf(keys: Keys, { id, name, data = true }: JobEvent): typeof MOVES.send {
   const json = storedJson(`${keys.what}: send: data`, data);
   const value = utf8Bytes(withField(encode({ atMs: Date.now() }), 'value', json));
-  return { ...MOVES.send, id: idBytes(id), name: utf8Bytes(name), value };
+  return { ...MOVES.send, id: idBytes(id), name: nameBytes(name), value };
 }
 
 async function targetOf(

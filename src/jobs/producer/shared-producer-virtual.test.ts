@@ -1,4 +1,3 @@
-import { setTimeout as wait } from 'node:timers/promises';
 import { expect, test, vi } from 'vitest';
 import { slow } from '../../io/testing/tiers.ts';
 import { queue } from '../queue.ts';
@@ -12,9 +11,9 @@ test('adds keep their order and share requests if each makes its own queue objec
     const txn = vi.spyOn(inner, 'txn');
     const add = (at: number) => queue(at === 0 ? inner : clerk.within('t/'), 'mail').add(at);
     await Promise.all(upTo(40).map(add));
+    expect(txn).toHaveBeenCalledTimes(1);
     const { jobs } = await queue(inner, 'mail').list('ready');
     expect(jobs.map(({ data }) => data)).toEqual(upTo(40));
-    expect(txn).toHaveBeenCalledTimes(1);
   }));
 
 test('each add has the options and the namespace of its own queue object', () =>
@@ -32,21 +31,16 @@ test('each add has the options and the namespace of its own queue object', () =>
     expect(await queue(inner, 'q').counts()).toMatchObject({ ready: 1 });
   }));
 
-test("a group's lanes are filled in turn if each add makes its own queue object", () =>
-  withQueue(async ({ clerk, jobs }) => {
-    for (const at of upTo(12))
-      await queue(clerk, 'q').add(at, { group: 'g', groupConcurrency: 12 });
-    expect(await jobs.counts()).toMatchObject({ ready: 12 });
-  }));
-
-test.each([false, true])('adds of separate objects with one key overlap; replace: %s', (replace) =>
-  withQueue(async ({ clerk }) => {
-    const atomically = vi.spyOn(clerk, 'atomically');
-    const add = () => queue(clerk, 'q').add(0, { deduplication: { id: 'all', replace } });
-    const adds = upTo(3).map(add);
-    expect(atomically).toHaveBeenCalledTimes(3);
-    expect((await Promise.all(adds)).filter(({ added }) => added).length).toBe(1);
-  }),
+test.each([false, true])(
+  'adds of separate objects with one key share a command; replace: %s',
+  (replace) =>
+    withQueue(async ({ clerk }) => {
+      const txn = vi.spyOn(clerk, 'txn');
+      const add = () => queue(clerk, 'q').add(0, { deduplication: { id: 'all', replace } });
+      const adds = upTo(3).map(add);
+      expect((await Promise.all(adds)).filter(({ added }) => added).length).toBe(1);
+      expect(txn).toHaveBeenCalledTimes(1);
+    }),
 );
 
 slow.each(['plain', 'with a signal', 'with a key'])(
@@ -73,18 +67,4 @@ slow.each(['plain', 'with a signal', 'with a key'])(
       await Promise.all(bulk);
       expect(await jobs.counts()).toMatchObject({ ready: 202 });
     }),
-);
-
-slow('a queue keeps the order of its adds beside more queues than a clerk remembers', () =>
-  withQueue(async ({ clerk }) => {
-    await Promise.all(upTo(1_100).map((at) => queue(clerk, `user-${at}`).add(at)));
-    const adds = [];
-    for (const at of upTo(30)) {
-      adds.push(queue(clerk, 'mail').add(at));
-      if (at % 10 === 0) await wait(1);
-    }
-    await Promise.all(adds);
-    const { jobs } = await queue(clerk, 'mail').list('ready');
-    expect(jobs.map(({ data }) => data)).toEqual(upTo(30));
-  }),
 );

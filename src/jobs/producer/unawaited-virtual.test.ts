@@ -7,7 +7,10 @@ import { withJob } from '../testing/job-scene.ts';
 /** The call rejects later, because its transaction has ended. */
 function forgetAwait(jobs: Queue, method: string, tx: Transaction): void {
   tx.put('order', 'paid');
-  const call = method === 'add' ? jobs.add(1, { tx }) : jobs.send('a', 'paid', 1, { tx });
+  const call =
+    method === 'add'
+      ? jobs.add(1, { tx, id: crypto.randomUUID() })
+      : jobs.send('a', 'paid', 1, { tx });
   call.catch(() => {});
 }
 

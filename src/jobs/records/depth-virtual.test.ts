@@ -2,7 +2,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { slow } from '../../io/testing/tiers.ts';
 import { fanOut, type JobRun, queue } from '../../recipes/index.ts';
+import { takeJob } from '../../recipes/testing/races.ts';
+import { Keys } from '../format/index.ts';
 import { withJob, withQueue } from '../testing/job-scene.ts';
+import { fenced, requeue } from './writes.ts';
 
 const TOO_DEEP = 'child jobs may be nested at most 1,024 deep';
 const WAYS = Object.entries<(run: JobRun, data: number) => Promise<unknown>>({
@@ -15,10 +18,9 @@ test.each(WAYS)('%s adds a job at the depth of 1,024, and no deeper one', (_, sp
     const deep = queue(clerk, 'deep');
     work((_job, run) => spawn(run, 1_023), { onError() {} });
     await sleep(500);
-    const [first] = (await clerk.range({ prefix: 'queue/deep/ready/' })).entries;
-    await clerk.update(String(first?.key), (text) =>
-      String(text).replace('"parent":{', '"parent":{"depth":1023,'),
-    );
+    const first = await takeJob(clerk, new Keys('deep'));
+    const job = { ...first.job, parent: first.job.parent && { ...first.job.parent, depth: 1_023 } };
+    await clerk.txn(fenced(first, requeue({ ...first, job })));
     const seen = new Set<unknown>();
     work(
       ({ data }, run) => seen.add(data).size < 4 && spawn(run, Number(data) + 1),

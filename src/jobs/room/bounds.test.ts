@@ -1,13 +1,17 @@
 import { expect, test, vi } from 'vitest';
+import { MOVES } from '../../api/index.ts';
+import type { Clerk } from '../../client/index.ts';
 import * as internal from '../../client/internal.ts';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
+import { utf8Bytes } from '../../lib/index.ts';
 import { sharedMember } from '../../recipes/testing/races.ts';
 import { Keys } from '../format/index.ts';
-import { MOVED_JOBS_MAX } from '../records/batches.ts';
+import { Access } from '../records/access.ts';
 import { depthOf, endsOf, type Foremost, suffixBelow } from '../records/depth.ts';
+import { DEFERRAL_PAUSE } from '../records/wait-reason.ts';
+import { movesOn } from '../records/writes.ts';
 import type { WorkerContext } from '../run/context.ts';
 import { Postponement } from '../run/failed-runs.ts';
-import { DEFERRAL_PAUSE } from '../transitions/wait-reason.ts';
 import { CREDIT, Gate } from './gate.ts';
 import { type Asked, PATIENCE_MS, RoomPolicy } from './policy.ts';
 import { RunRoom } from './run-room.ts';
@@ -31,12 +35,21 @@ test('a depth keeps to one digit, and a loop gets no deeper', () => {
   expect([below('a-2', true), below('a-3', true)]).toEqual([3, 3]);
 });
 
-test('a worker reads only the ends of a long folder', async () => {
+/** Adds jobs whose ids are their orders. */
+function add(clerk: Clerk, orders: string[], group = ''): Promise<unknown> {
+  const moves = orders
+    .map(utf8Bytes)
+    .map((id) => ({ ...MOVES.add, id, key: id, group: utf8Bytes(group) }));
+  return clerk.txn({ success: [movesOn(keys, moves)] });
+}
+
+test('a worker reads only the ends of a long list', async () => {
   const clerk = newClerk();
-  const count = 2 * MOVED_JOBS_MAX;
-  const success = Array.from({ length: count + 1 }, (_, at) => ({ put: `f/${at}`, value: '' }));
-  await clerk.txn({ success });
-  expect(await endsOf({ clerk, keys, signal }, 'f/')).toHaveLength(count);
+  await add(
+    clerk,
+    Array.from({ length: 200 }, (_, at) => `${at}`),
+  );
+  expect((await endsOf(new Access(clerk, keys, {}), ['ready'])).size).toBe(120);
 });
 
 test.each([
@@ -118,13 +131,13 @@ test('a ready job that nobody takes lets adds pass only up to a share', () => {
 
 test('a worker whose runs wait tries the next job only after a pause', async () => {
   const [clerk, clock] = [newClerk(), new ManualClock()];
-  await clerk.put(`${keys.ready}2`, '');
+  await add(clerk, ['2']);
   const room = new WorkerRoom({ ...contextWith(clock), clerk });
   room.noteRefusal({}, '1');
-  expect(await room.planTake(1)).toMatchObject({ jobs: 1 });
-  expect(await room.planTake(1)).toBe('none');
+  expect(await room.planTake(1)).toHaveLength(1);
+  expect(await room.planTake(1)).toEqual([]);
   clock.advance(DEFERRAL_PAUSE.firstMs);
-  expect(await room.planTake(1)).toMatchObject({ jobs: 1 });
+  expect(await room.planTake(1)).toHaveLength(1);
 });
 
 test('writes that have passed without room slow a worker only until room is back', async () => {
@@ -142,7 +155,7 @@ test('a stop leaves a waiting child to the next run, unless a step runs beside i
   const context = { ...contextWith(), options: { signal: AbortSignal.abort() } };
   const admit: Gate['admit'] = (_, { onRefused }) => onRefused(0.9).then(() => () => {});
   const add = (attempts: unknown[]) => {
-    const taken = { job: { group: null }, entry: { key: 'job' } };
+    const taken = { job: { group: null, priority: null }, order: 'job' };
     const parts = { context, taken, activity: { runningAttempts: attempts } };
     const { take } = new RunRoom(parts as never, Object({ gateOf: () => ({ admit }) })).reserve(
       signal,
@@ -155,7 +168,7 @@ test('a stop leaves a waiting child to the next run, unless a step runs beside i
 
 test('a write passes if its run cannot lend the slot that a ready job needs', async () => {
   const clerk = newClerk();
-  await clerk.put(`${keys.ready}child-1`, '');
+  await add(clerk, ['child-1']);
   const passes = async (mayLend: boolean): Promise<boolean> => {
     const clock = new ManualClock();
     const context = contextWith(clock);
@@ -167,7 +180,7 @@ test('a write passes if its run cannot lend the slot that a ready job needs', as
       hasPassed = await onRefused(0.9);
       return () => {};
     };
-    const taken = { job: { group: null }, entry: { key: 'job' } };
+    const taken = { job: { group: null, priority: null }, order: 'job' };
     const run = {
       context,
       taken,
@@ -181,13 +194,12 @@ test('a write passes if its run cannot lend the slot that a ready job needs', as
   expect([await passes(true), await passes(false)]).toEqual([false, true]);
 });
 
-test('one run at a time frees its slot, and a lane is freed only for its own line', async () => {
+test('one run at a time frees its slot, and a place only for its own group', async () => {
   const [clerk, clock] = [newClerk(), new ManualClock()];
-  await clerk.put(`${keys.ready}1`, '');
-  await clerk.put(`${keys.line('x')}2`, '');
+  await add(clerk, ['1', '2'], 'x');
   const room = new WorkerRoom({ ...contextWith(clock), clerk });
   const givesWay = async (key: string, group: string | null = null): Promise<boolean> => {
-    const taken = { entry: { key }, job: { group, limit: {} } };
+    const taken = { order: key, job: { group, groupConcurrency: 1, priority: null } };
     return (await room.keptOutBy(taken as never, group === null, 0)) !== null;
   };
   expect([await givesWay('3', 'x'), await givesWay('3', 'y')]).toEqual([true, false]);

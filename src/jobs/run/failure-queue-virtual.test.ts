@@ -1,14 +1,24 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
+import { MOVES } from '../../api/index.ts';
 import type { Clerk } from '../../client/index.ts';
 import { slow } from '../../io/testing/tiers.ts';
-import { beforeTxn } from '../../recipes/testing/races.ts';
+import { beforeTxn, takeJob } from '../../recipes/testing/races.ts';
 import { retryAllJobs } from '../actions/actions.ts';
 import { forecastRetry } from '../admin/failures.ts';
-import { Keys } from '../format/index.ts';
+import { fieldsOfJob, Keys, type Located, type StoredJob } from '../format/index.ts';
 import { type Queue, queue } from '../queue.ts';
+import { Access } from '../records/access.ts';
 import { QUEUE_LIMITS } from '../records/limits.ts';
-import { collectWarnings, down, type Scene, withJob, withQueue } from '../testing/job-scene.ts';
+import { movesOn } from '../records/writes.ts';
+import {
+  collectWarnings,
+  crashWorkerOf,
+  down,
+  type Scene,
+  withJob,
+  withQueue,
+} from '../testing/job-scene.ts';
 import type { JobFailure, JobHandler, WorkOptions } from './context.ts';
 import { NESTED_FAILURES_MAX } from './failure-queue.ts';
 
@@ -23,9 +33,7 @@ async function failuresIn(clerk: Clerk): Promise<JobFailure[]> {
 
 /** Ends the lease of the worker that runs the only job. */
 async function crash(clerk: Clerk): Promise<never> {
-  const [taken] = (await clerk.range({ prefix: KEYS.taken })).entries;
-  const worker = taken?.key.slice(KEYS.taken.length).split('/')[0];
-  await clerk.leases.revoke((await clerk.getEntry(KEYS.workers + worker))?.lease ?? 0n);
+  await crashWorkerOf(clerk, 'a');
   return await new Promise(() => {});
 }
 
@@ -82,11 +90,10 @@ test('the job is added in the commit of the failure, and a retry that fails repl
   withJob(async ({ clerk, jobs, work, end }) => {
     work(down, OPTIONS);
     await end();
-    const failed = await clerk.getEntry(KEYS.id('a'));
-    const { entries } = await clerk.range({ prefix: KEYS.sibling('failures').root });
-    expect(entries.map(({ createRevision }) => createRevision)).toEqual(
-      Array(2).fill(failed?.modRevision),
+    const journals = await Promise.all(
+      [KEYS, KEYS.sibling('failures')].map(({ journal }) => clerk.getEntry(journal)),
     );
+    expect(journals[1]?.createRevision).toBe(journals[0]?.modRevision ?? 0);
     await jobs.retry('a');
     await end();
     const failure = { queue: 'q', id: 'a', data: 1, error: '503' };
@@ -154,19 +161,6 @@ slow('the largest data arrive whole', () =>
     );
     expect(await failures.result(added)).toBe(true);
     expect((await failures.inspect(added))?.data).toMatchObject({ id, name: id });
-  }),
-);
-
-slow('a job whose separate data were deleted adds a job without data', () =>
-  withQueue(async ({ clerk, jobs, work, end }) => {
-    await jobs.add('x'.repeat(5_000), { id: 'a' });
-    work((_, run) => run.sleep('rest', 5_000), OPTIONS);
-    await sleep(1_000);
-    await clerk.delete({ prefix: KEYS.checkpoints });
-    await end();
-    const error = expect.stringContaining('was deleted');
-    expect(await failuresIn(clerk)).toMatchObject([{ queue: 'q', id: 'a', error }]);
-    expect((await failuresIn(clerk))[0]).not.toHaveProperty('data');
   }),
 );
 
@@ -278,8 +272,12 @@ test('discard leaves that job alone, and retry needs force also after its status
 
 /** Leaves the failure of the job `a` as release 0.9.0 stores it. */
 async function forgetCleanUp(clerk: Clerk): Promise<void> {
-  const failure = JSON.parse((await clerk.get(`${KEYS.failed}a`)) ?? '');
-  await clerk.put(`${KEYS.failed}a`, JSON.stringify({ ...failure, cleanUp: undefined }));
+  const { job, order, record } = (await new Access(clerk, KEYS, {}).find('a')) as Located;
+  const { status } = record;
+  const fields = fieldsOfJob({ ...job, cleanUp: undefined } as StoredJob, order);
+  await queue(clerk, 'q').discard('a');
+  const move = { ...MOVES.restore, ...fields, dueMs: 0, status, state: 'failed' } as const;
+  await clerk.txn({ success: [movesOn(KEYS, [move])] });
 }
 
 test('a failure of 0.9.0 needs force if its queue has a failureQueue', () =>
@@ -306,26 +304,20 @@ test.each(['of 0.9.0 without a failureQueue', 'from before the failureQueue'])(
 
 test('retry is refused if that job begins just before its commit', () =>
   withFailure(async ({ clerk, jobs }) => {
-    const own = KEYS.sibling('failures');
-    const take = { move: { prefix: own.ready }, to: own.takenBy('w'), limit: 1 };
-    beforeTxn(clerk, () => clerk.txn({ success: [take] }), `delete: '${KEYS.failed}a'`);
+    beforeTxn(clerk, () => takeJob(clerk, KEYS.sibling('failures')), 'requeue');
     await expect(jobs.retry('a')).rejects.toThrow('may have been undone by its failureQueue');
   }));
 
 test('retryAll reports a job whose clean-up begins just before its commit', () =>
   withFailure(async ({ clerk }) => {
-    const own = KEYS.sibling('failures');
-    const take = { move: { prefix: own.ready }, to: own.takenBy('w'), limit: 1 };
-    beforeTxn(clerk, () => clerk.txn({ success: [take] }), `delete: '${KEYS.failed}a'`);
+    beforeTxn(clerk, () => takeJob(clerk, KEYS.sibling('failures')), 'requeue');
     const report = await retryAllJobs(clerk, KEYS, {});
     expect(report).toMatchObject({ retried: 0, skipped: 1, left: { cleanUp: 1 } });
   }));
 
 test('retryAll with force retries a job whose clean-up begins just before its commit', () =>
   withFailure(async ({ clerk, jobs }, failures) => {
-    const own = KEYS.sibling('failures');
-    const take = { move: { prefix: own.ready }, to: own.takenBy('w'), limit: 1 };
-    beforeTxn(clerk, () => clerk.txn({ success: [take] }), `delete: '${KEYS.failed}a'`);
+    beforeTxn(clerk, () => takeJob(clerk, KEYS.sibling('failures')), 'requeue');
     expect(await jobs.retryAll({ force: true })).toBe(1);
     expect(await failures.counts()).toMatchObject(NO_JOBS);
   }));

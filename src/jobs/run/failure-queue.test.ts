@@ -53,7 +53,7 @@ test('a worker must be allowed to write its failureQueue, and a follower to read
   const states = [];
   for await (const status of followJob(seen, 'a')) states.push(status?.state);
   expect(states.at(-1)).toBe('failed');
-  expect((await watch.next()).value?.changes).toMatchObject([{ status: { state: 'failed' } }]);
+  expect((await watch.next()).value?.changes[0]).toMatchObject({ id: 'a' });
   expect(await (await queueOf('root', 'failures')).counts()).toMatchObject({ ready: 1 });
 
   // A retry reads and removes that job. Its error names the queue whose right is missing.

@@ -10,7 +10,7 @@ const CHILDREN = { queue: 'children', delayMs: 60_000 };
 const RATE = { jobs: 10, perMs: 1_000 };
 
 test.each<[WorkOptions, string]>([
-  [{ takeOwnJobs: true, rate: RATE }, 'takeOwnJobs has no effect beside rate'],
+  [{ prefetch: true, rate: RATE }, 'prefetch has no effect beside rate'],
   [{ prefetch: 5, globalConcurrency: 2 }, 'prefetch has no effect beside globalConcurrency'],
   [{ backoffMs: 9, backoffMsMax: 8 }, 'work: backoffMs has no effect'],
 ])('a worker with %j is refused', (options, said) =>

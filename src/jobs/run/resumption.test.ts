@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { queueOutcome } from '../../client/queue-steps.ts';
 import type { WorkerContext } from './context.ts';
 import { type MemoryWait, type Next, Resumption } from './resumption.ts';
 import type { Slot } from './slots.ts';
@@ -13,7 +14,9 @@ function sceneOf({ isPaused = false, isStopped = false, booking = Promise.resolv
   };
   const options = { rate: {}, signal: isStopped ? AbortSignal.abort() : signal };
   const queue = { isPaused };
-  const clerk = { get: async () => (queue.isPaused ? '' : null) };
+  const clerk = {
+    txn: async () => ({ results: [queueOutcome(Object({ type: 'readJobs', ...queue }))] }),
+  };
   const resumption = new Resumption({
     context: { clerk, keys: {}, options } as unknown as WorkerContext,
     slot: { reclaim: () => noted('slot', null) } as unknown as Slot,

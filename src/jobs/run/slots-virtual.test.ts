@@ -2,6 +2,8 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { slow, some } from '../../io/testing/tiers.ts';
 import { type JobHandler, workflow } from '../../recipes/index.ts';
+import { Keys } from '../format/index.ts';
+import { Access, lengthsOf } from '../records/access.ts';
 import { collectWarnings, down, HOUR_MS, withJob, withQueue } from '../testing/job-scene.ts';
 
 /* Pauses, polling and aborted handlers must not harm other jobs. */
@@ -146,6 +148,6 @@ some.each([
     await jobs.add(3, { id: 'other' });
     expect(await end('other')).toBeLessThan(1_500);
     expect(await end()).toSatisfy((ms: number) => ms >= waitsMs && ms < waitsMs + 1_600);
-    expect((await clerk.range({ prefix: 'queue/q/control/stopping/' })).count).toBe(0);
+    expect(lengthsOf(await new Access(clerk, new Keys('q'), {}).look()).stopping).toBe(0);
   }),
 );

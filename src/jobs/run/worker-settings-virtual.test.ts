@@ -1,6 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import type { Clerk } from '../../client/index.ts';
 import { slow } from '../../io/testing/tiers.ts';
 import {
   type AddOptions,
@@ -9,19 +8,11 @@ import {
   type WorkOptions,
 } from '../../recipes/index.ts';
 import { withVirtualCluster } from '../../sim/app/index.ts';
-import { HOUR_MS, type Scene, withJob, withQueue } from '../testing/job-scene.ts';
+import { HOUR_MS, noteKeepMs, type Scene, withJob, withQueue } from '../testing/job-scene.ts';
 
 const MINUTE_MS = 60_000;
 const DAY_MS = 24 * HOUR_MS;
 const SETTINGS = 'queue/q/control/settings';
-
-/** The minutes for which an id stays taken. An expiry may be a little late. */
-async function expectKept(clerk: Clerk, key: string, keepMs: number): Promise<void> {
-  const lease = (await clerk.getEntry(key))?.lease ?? 0n;
-  const share = Number((await clerk.leases.timeToLive(lease))?.remainingMs) / keepMs;
-  expect(share).toBeGreaterThan(0.9);
-  expect(share).toBeLessThan(1.2);
-}
 
 /** Starts a worker, and stops it once it has stored its settings. */
 async function visit({ clerk, work }: Scene, options: WorkOptions, own?: QueueOptions) {
@@ -40,11 +31,12 @@ test.each<[AddOptions, QueueOptions, number]>([
 ])('an add with %j and a stored %j keep the id for %i ms', (options, stored, keepMs) =>
   withQueue(async (scene) => {
     const { clerk, jobs, work, end } = scene;
+    const keepMsOf = noteKeepMs(clerk);
     await visit(scene, {}, stored);
     work(() => {});
     const { id } = await jobs.add(1, options);
     await end(id);
-    await expectKept(clerk, `queue/q/id/${id}`, keepMs);
+    expect(keepMsOf(id)).toBe(keepMs);
   }),
 );
 
@@ -66,12 +58,13 @@ slow('a webhook that is repeated after an hour runs once, and after two days aga
 
 test('the jobs of a schedule and children keep their ids for ten minutes', () =>
   withJob(async ({ clerk, jobs, work, end }) => {
+    const keepMsOf = noteKeepMs(clerk);
     await jobs.schedule('s', { everyMs: 1_000 });
     work(({ id }, { child }) => id === 'a' && child('part', null));
     await end().then(() => sleep(1_500));
     const others = (await jobs.list('done')).jobs.filter(({ id }) => id !== 'a');
     expect(others).toHaveLength(2);
-    for (const { id } of others) await expectKept(clerk, `queue/q/id/${id}`, 10 * MINUTE_MS);
+    for (const { id } of others) expect(keepMsOf(id)).toBe(10 * MINUTE_MS);
   }));
 
 test('a stored keepHistory holds for completions and cancels, unless the add says false', () =>
@@ -150,7 +143,7 @@ slow('a worker that has lost its lease keeps newer settings, and restores a dele
     work(() => {}, { globalConcurrency: 5 });
     await sleep(200);
     await visit(scene, { globalConcurrency: 1 });
-    const [worker] = (await clerk.range({ prefix: 'queue/q/worker/' })).entries;
+    const [worker] = (await clerk.range({ prefix: 'queue/q/control/worker/' })).entries;
     await clerk.leases.revoke(worker?.lease ?? 0n);
     await sleep(10_000);
     expect(await scene.jobs.counts()).toMatchObject({ workers: 1 });

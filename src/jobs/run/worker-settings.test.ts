@@ -2,7 +2,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { queueScene, sharedMember } from '../../recipes/testing/races.ts';
 import { startServer } from '../../server/index.ts';
 import { queue } from '../queue.ts';
-import { GlobalLimit } from '../worker/global-limit.ts';
+import { noteKeepMs } from '../testing/job-scene.ts';
 import { JobFetcher } from '../worker/job-fetcher.ts';
 import { recordError } from './failed-runs.ts';
 
@@ -12,12 +12,11 @@ const newClerk = sharedMember();
 
 test('a worker takes no job under outdated settings', async () => {
   const { clerk, context, keys } = await queueScene(newClerk());
-  const listener = { draining: context.signal, onJobs() {}, onPaused() {}, onError() {} };
-  const fetcher = new JobFetcher(context, new GlobalLimit(context, Object({ spare: 0 })), listener);
-  await clerk.put(`${keys.workers}w`, '');
+  const fetcher = new JobFetcher(context, context.signal);
+  await clerk.put(keys.workers + context.worker, '');
   await clerk.put(keys.settings, '{"v":1,"settings":{"keepHistory":true}}');
-  expect(await fetcher.take(1, null)).toEqual([]);
-  expect(await fetcher.take(1, null)).toHaveLength(1);
+  expect((await fetcher.take({ slots: 1 })).jobs).toEqual([]);
+  expect((await fetcher.take({ slots: 1 })).jobs).toHaveLength(1);
 });
 
 test('a failure adds its job to a failureQueue that was stored after the take', async () => {
@@ -39,12 +38,12 @@ test('above half of the quota, a given id gets ten minutes, and a keepMs still h
   onTestFinished(() => server.close());
   const clerk = await server.clerk();
   const jobs = queue(clerk, 'q');
+  const keepMsOf = noteKeepMs(clerk);
   const hoursOf = async (id: string, options = {}): Promise<number> => {
     const stop = new AbortController();
     await jobs.add(1, { id, ...options });
     await jobs.work(() => stop.abort(), { signal: stop.signal });
-    const lease = (await clerk.getEntry(`queue/q/id/${id}`))?.lease ?? 0n;
-    return Math.floor(Number((await clerk.leases.timeToLive(lease))?.remainingMs) / 3_500_000);
+    return Math.floor(Number(keepMsOf(id)) / 3_600_000);
   };
   expect(await hoursOf('before')).toBeGreaterThanOrEqual(24);
   for (let at = 0; at < 40; at++) await clerk.put(`filler/${at}`, 'x'.repeat(60_000));

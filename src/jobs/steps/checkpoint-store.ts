@@ -34,6 +34,9 @@ import { RaceBranches } from './race-branches.ts';
 import { ReplayPosition } from './replay-position.ts';
 import { SkippedCalls } from './skipped-calls.ts';
 
+/** For so long, a take itself shows that the job is not lost. */
+export const JUST_TAKEN_MS = 20;
+
 /** One call of a handler. */
 export interface Call extends RunParts {
   readonly scheduler: HandlerScheduler;
@@ -218,9 +221,10 @@ export class CheckpointStore {
    * fence follows the read.
    */
   async #load(): Promise<void> {
-    const { takenRows, stop, scheduler, checkFence } = this.#call;
+    const { takenRows, activity, stop, scheduler, checkFence } = this.#call;
+    const isJustTaken = takenRows !== null && Date.now() - Number(activity.sinceMs) < JUST_TAKEN_MS;
     await this.#readRows();
-    await (takenRows === null ? checkFence() : scheduler.turn());
+    await (isJustTaken ? scheduler.turn() : checkFence());
     stop.signal.throwIfAborted();
     this.isLoaded = true;
   }

@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest';
 import { beforeTxn, queueScene, sharedMember } from '../../recipes/testing/races.ts';
-import { fanOutKeys, orderOf } from '../format/index.ts';
+import { fanOutKeys } from '../format/index.ts';
 import { QUEUE_LIMITS } from '../records/limits.ts';
 import { eventOf } from '../records/parents.ts';
 import { type Call, CheckpointStore } from './checkpoint-store.ts';
@@ -18,6 +18,7 @@ async function parentScene() {
   const call = {
     context: scene.context,
     taken: await scene.take(),
+    takenRows: null,
     stop: new AbortController(),
     checkFence: vi.fn(async () => {}),
     slot: { lendIdle: () => true, reclaim: () => null },
@@ -29,9 +30,9 @@ async function parentScene() {
 }
 
 test('a run that has lost its job shows no delay, and learns of the loss', async () => {
-  const { call, touch } = await parentScene();
+  const { call, lose } = await parentScene();
   const [mark, onFailure] = [new IdleMark(call), vi.fn()];
-  await touch(call.taken.entry.key);
+  await lose(call.taken);
   mark.put({ dueMs: 1 }, onFailure);
   await mark.remove();
   expect(onFailure).toHaveBeenCalledOnce();
@@ -52,7 +53,7 @@ test('an idle run goes on only when its job no longer counts as delayed', async 
 
 test("a fan-out keeps a child's result that has just replaced its failure", async () => {
   const { call, clerk, keys } = await parentScene();
-  const own = fanOutKeys(keys, { id: 'a', order: orderOf(call.taken.entry.key) }, 'all');
+  const own = fanOutKeys(keys, { id: 'a', order: call.taken.order }, 'all');
   const store = new CheckpointStore(call);
   await store.loaded;
   const start = { atMs: 1, queue: 'q', idStem: 'c', digest: '', total: 1, next: 1 };

@@ -2,7 +2,8 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { KvError } from '../../api/index.ts';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { queueScene, sharedMember } from '../../recipes/testing/races.ts';
-import { encode } from '../format/index.ts';
+import { Producer } from '../producer/producer.ts';
+import { Access } from '../records/access.ts';
 import { QUEUE_LIMITS } from '../records/limits.ts';
 import { CROSSED_RESULT_KEPT, DeadlockSearches, searchLines } from './deadlock-search.ts';
 
@@ -10,17 +11,17 @@ const newClerk = sharedMember();
 
 /** Group `c` waits for `b`, and `b` for `a`. The job of `a` has a pending child in `c`. */
 async function cycleScene() {
-  const { context, take } = await queueScene(newClerk());
+  const { context, jobs, take } = await queueScene(newClerk());
   const { clerk, keys } = context;
   const { job } = await take();
   const queue = keys.name;
   const block = async (group: string, id: string): Promise<string> => {
     const parent = { queue, id, order: '1', name: 'part', groups: [[queue, id]] } as const;
-    const key = `${keys.line(group)}1`;
-    await clerk.put(key, encode({ ...job, group, parent }));
-    return key;
+    const producer = new Producer(clerk, queue);
+    await producer.add(null, { group });
+    return (await producer.add(null, { group }, { parent })).id;
   };
-  const cycle = [await block('a', 'b'), await block('b', 'c'), keys.id(job.id)];
+  const cycle = [await block('a', 'b'), await block('b', 'c'), job.id];
   const [clock, tasks] = [new ManualClock(), [] as Promise<unknown>[]];
   const searches = new DeadlockSearches({ ...context, clock }, (task) => tasks.push(task));
   const check = async (from = 'a'): Promise<string[]> => {
@@ -31,7 +32,7 @@ async function cycleScene() {
     return found;
   };
   onTestFinished(() => void vi.restoreAllMocks());
-  return { context, clerk, keys, clock, cycle, check, scan: vi.spyOn(clerk, 'scan') };
+  return { context, jobs, keys, clock, cycle, check, scan: vi.spyOn(Access.prototype, 'jobs') };
 }
 
 test('runs share a search, for a time that grows with its cost', async () => {
@@ -49,15 +50,15 @@ test('runs share a search, for a time that grows with its cost', async () => {
 });
 
 test('searches run one at a time', async () => {
-  const { keys, check, scan } = await cycleScene();
+  const { check, scan } = await cycleScene();
   expect(await Promise.all([check('a'), check('d')])).toEqual([['c'], []]);
-  expect(scan.mock.lastCall?.[0]).toEqual({ prefix: keys.line('d') });
+  expect(scan.mock.lastCall?.[0]).toMatchObject({ group: Uint8Array.of(0x64) });
 });
 
 test.each([0, 1, 2])('an old result reports no cycle that has lost its job %i', async (at) => {
-  const { clerk, cycle, check } = await cycleScene();
+  const { jobs, cycle, check } = await cycleScene();
   expect(await check()).toEqual(['c']);
-  await clerk.delete(String(cycle[at]));
+  await jobs.cancel(String(cycle[at]));
   expect(await check()).toEqual([]);
 });
 
@@ -73,15 +74,17 @@ test('a search that meets too many groups ends, and says so', async () => {
 });
 
 test('rights that were revoked after a search do not end the worker', async () => {
-  const { clerk, check } = await cycleScene();
-  vi.spyOn(clerk, 'getEntry').mockRejectedValue(new KvError('PERMISSION_DENIED', 'no rights'));
+  const { check } = await cycleScene();
+  vi.spyOn(Access.prototype, 'find').mockRejectedValue(
+    new KvError('PERMISSION_DENIED', 'no rights'),
+  );
   expect(await check()).toEqual([]);
 });
 
 test('a line that the worker may not read hides no other line', async () => {
   const { context, keys, scan } = await cycleScene();
-  scan.mockImplementationOnce(() => {
-    throw new KvError('PERMISSION_DENIED', 'no rights');
+  scan.mockImplementationOnce(async function* () {
+    yield await Promise.reject(new KvError('PERMISSION_DENIED', 'no rights'));
   });
   const { blockers } = await searchLines(context, [
     ['foreign', 'x'],

@@ -10,9 +10,9 @@ import {
   race,
 } from '../../recipes/index.ts';
 import { countChildren } from '../actions/children.ts';
-import { Keys, orderOf } from '../format/index.ts';
+import { Keys } from '../format/index.ts';
+import { Access } from '../records/access.ts';
 import { QUEUE_LIMITS } from '../records/limits.ts';
-import { Access, findJob } from '../records/lookup.ts';
 import * as parents from '../records/parents.ts';
 import {
   collectWarnings,
@@ -165,8 +165,8 @@ test('a parent that has lost its job adds no more children', () =>
   withJob(async (scene) => {
     const parts = partsOf(scene);
     scene.work((_, run) => values(run, upTo(500)), quiet);
-    for await (const _ of await scene.clerk.watch({ prefix: 'queue/parts/ready/' })) break;
-    await scene.clerk.delete({ prefix: 'queue/q/taken/' });
+    for await (const _ of await scene.clerk.watch({ prefix: 'queue/parts/id/' })) break;
+    await scene.clerk.delete('queue/q/control/queue');
     const { ready } = await parts.counts();
     await wait(1_000);
     expect([ready < 500, (await parts.counts()).ready]).toEqual([true, ready]);
@@ -347,7 +347,7 @@ slow.each([false, true])(
       await parts.add('unrelated').then(() => wait(2_000));
       const keys = new Keys('q');
       const access = new Access(clerk, keys, {});
-      const order = orderOf(String((await findJob(access, 'a'))?.place?.entry.key));
+      const order = String((await access.find('a'))?.order);
       expect(await countChildren(access, { id: 'a', order })).toEqual({
         total: 4,
         ended: 2,

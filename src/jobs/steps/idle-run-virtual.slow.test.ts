@@ -133,7 +133,7 @@ test('a parent finds a child that ends without an event, while its others keep e
         ...upTo(16).map((n) => child(`${n}`, n, { delayMs: n * 45_000 })),
       ]);
     work(({ id }, run) => id === 'a' && parent(run), calm);
-    await wait(6 * 60_000).then(() => clerk.delete({ prefix: 'queue/old/id/' }));
+    await wait(6 * 60_000).then(() => clerk.delete({ prefix: 'queue/old/' }));
     await wait(5 * 60_000);
     expect(seen).toEqual(['JOB_UNKNOWN']);
   }));

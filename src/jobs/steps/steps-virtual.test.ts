@@ -254,7 +254,7 @@ slow(
         }).catch(caught);
       await (await wait(500, work(handler)))();
       await wait(500, work(handler));
-      await expire(clerk, 'queue/q/worker/');
+      await expire(clerk, 'queue/q/control/worker/');
       expect(await end()).toContain('lock "l" was free between step "4" and step "5"');
       await jobs.retry('a', { force: true });
       expect([await end(), mails.join(''), caught.mock.calls]).toEqual([

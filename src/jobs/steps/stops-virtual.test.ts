@@ -24,13 +24,13 @@ slow.each(['stops', 'dies'])('a branch beside a wait goes on after its worker %s
       quiet,
     );
     await wait(1_000);
-    await (how === 'stops' ? stop() : expire(clerk, 'queue/q/worker/'));
+    await (how === 'stops' ? stop() : expire(clerk, 'queue/q/control/worker/'));
     await wait(5_000);
     if (how === 'stops') expect((await jobs.summary()).waitingSince).toBeNull();
     await stop();
     work((_, { step }) => step('ask', () => 'asked'));
     expect(await end()).toBe('asked');
-    expect((await clerk.range({ prefix: 'queue/q/control/' })).count).toBe(0);
+    expect((await clerk.range({ prefix: 'queue/q/control/suspended/' })).count).toBe(0);
   }),
 );
 
@@ -39,7 +39,7 @@ slow('a job that has waited for some minutes does not run again after a deployme
     const handler = vi.fn<JobHandler>((_, { waitFor }) => waitFor('paid'));
     await (await wait(7 * 60_000, work(handler, { leaseTtlMs: HOUR_MS })))();
     await wait(5_000, work(handler));
-    const { count } = await clerk.range({ prefix: 'queue/q/control/' });
+    const { count } = await clerk.range({ prefix: 'queue/q/control/suspended/' });
     expect([handler.mock.calls.length, count]).toEqual([1, 0]);
   }),
 );
@@ -149,7 +149,7 @@ slow('retry ships no refunded order whose first attempt was cut by a crash', () 
       throw new Error('refunded');
     };
     await wait(2_000, work(handler, { ...quiet, attempts: 1 }));
-    await expire(clerk, 'queue/q/worker/');
+    await expire(clerk, 'queue/q/control/worker/');
     expect(await end()).toContain('refunded');
     await expect(jobs.retry('a')).rejects.toThrow('step "ship" failed or was left unfinished');
   }),

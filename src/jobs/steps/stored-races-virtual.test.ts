@@ -3,7 +3,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { expect, expectTypeOf, test } from 'vitest';
 import { slow, some } from '../../io/testing/tiers.ts';
 import { fanOut, type JobHandler, type JobRun, queue, race } from '../../recipes/index.ts';
-import { collectWarnings, down, HOUR_MS, withJob } from '../testing/job-scene.ts';
+import { collectWarnings, down, HOUR_MS, withJob, withQueue } from '../testing/job-scene.ts';
 
 const warnings = collectWarnings();
 const QUIET = { leaseTtlMs: HOUR_MS, onError() {} } as const;
@@ -285,28 +285,28 @@ function common(name: string, value: unknown): unknown {
     : value;
 }
 
+const isRow = (key: string): boolean => key.includes('/checkpoint/') && !key.includes('.guards/');
+
 test('races are stored as in the fixture', async () => {
   let text = '';
   await withJob(async ({ clerk, work }) => {
     await (await wait(5_000, work(ofFixture, QUIET)))();
     const { entries } = await clerk.range({ prefix: '' }, { as: 'json' });
-    const rows = entries.filter(({ key }) => !/\/control\/|\.guards\//.test(key));
+    const rows = entries.filter(({ key }) => isRow(key));
     // The fixture is that of 0.8.0, which has no guards, and neither `calls` nor `given`.
     const calls = rows.flatMap(({ value }) => Object(value).calls ?? []);
     expect(calls).toEqual(['.waits/paid', '/deadline']);
     text = JSON.stringify(Object.fromEntries(rows.map((e) => [e.key, e.value])), common, 2)
-      .replace(/\d{16}-[0-9a-f]{15}-\w{8}/g, 'ORDER-1')
-      .replace(/[0-9a-f]{15}\/-?\d+(?=")/g, 'fedcba987654321/0')
+      .replace(/\d{13}-[0-9a-f]{15}-\w{8}/g, 'ORDER-1')
       .replace(/(?<="stack": ").*(?=")/g, 'Error: 503')
       .replace(/(?<=": )\d{13}\b/g, '1000000000000');
   });
-  expect(JSON.parse(text)).toEqual(JSON.parse(readFileSync(FIXTURE, 'utf8'), common));
+  const old = Object.entries(JSON.parse(readFileSync(FIXTURE, 'utf8'), common));
+  expect(JSON.parse(text)).toEqual(Object.fromEntries(old.filter(([key]) => isRow(key))));
 });
 
 slow('the job of the fixture finishes', () =>
-  withJob(async ({ clerk, jobs, work, end }) => {
-    await jobs.cancel('a');
-    await clerk.delete({ prefix: 'queue/' });
+  withQueue(async ({ clerk, jobs, work, end }) => {
     for (const [key, value] of Object.entries(JSON.parse(readFileSync(FIXTURE, 'utf8'))))
       await clerk.put(key, JSON.stringify(value));
     work(ofFixture, QUIET);

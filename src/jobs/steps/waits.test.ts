@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { queueScene, sharedMember } from '../../recipes/testing/races.ts';
-import { fanOutOrder, orderOf, STORED_NAMES_MAX } from '../format/index.ts';
+import { fanOutOrder, STORED_NAMES_MAX } from '../format/index.ts';
 import type { Postponement } from '../run/failed-runs.ts';
 import type { Admission } from './admission.ts';
 import { type Call, CheckpointStore } from './checkpoint-store.ts';
@@ -17,6 +17,7 @@ async function suspend(kind: Wait['kind'], children = 0) {
   const call = {
     context: scene.context,
     taken,
+    takenRows: null,
     stop: new AbortController(),
     async checkFence() {},
     stalls: { noteSuspension() {} },
@@ -34,7 +35,7 @@ async function suspend(kind: Wait['kind'], children = 0) {
   const dueMs = Date.now() + 3_600_000;
   void waits.until({ kind, name: 'w', dueMs, round: 0, scopes: [], possibleLocks: [], ends });
   const { suspension } = await interrupted.promise;
-  const events = scene.keys.checkpointsOf('a', fanOutOrder(orderOf(taken.entry.key)), 'events');
+  const events = scene.keys.checkpointsOf('a', fanOutOrder(taken.order), 'events');
   return { clerk: scene.clerk, revision, suspension, events };
 }
 

@@ -1,4 +1,7 @@
-import type { Clerk } from '../../client/index.ts';
+import { vi } from 'vitest';
+import type { JobMove } from '../../api/index.ts';
+import type { Clerk, Step } from '../../client/index.ts';
+import { queuePartOf } from '../../client/queue-steps.ts';
 import { collectFirstWarnings } from '../../io/testing/warnings.ts';
 import {
   type JobHandler,
@@ -8,6 +11,8 @@ import {
   type WorkOptions,
 } from '../../recipes/index.ts';
 import { withVirtualCluster } from '../../sim/app/index.ts';
+import { idOf, Keys } from '../format/index.ts';
+import { Access } from '../records/access.ts';
 
 /* A queue in virtual time, for tests of one or a few jobs. */
 
@@ -66,4 +71,25 @@ export function withJob(body: (scene: Scene) => Promise<void>): Promise<void> {
 
 export function down(): never {
   throw new Error('503');
+}
+
+/** Ends the lease of the worker that runs this job of the queue `q`. */
+export async function crashWorkerOf(clerk: Clerk, id: string): Promise<void> {
+  const found = await new Access(clerk, new Keys('q'), {}).find(id);
+  await clerk.leases.revoke(found?.record.lease ?? 0n);
+}
+
+/** Returns a function that gives the `keepMs` with which this clerk has last ended a job. */
+export function noteKeepMs(clerk: Clerk): (id: string) => number | undefined {
+  const txn = vi.spyOn(clerk, 'txn');
+  const movesOf = (step: Step<unknown>): readonly JobMove[] => {
+    const part = queuePartOf(step);
+    if (part !== undefined) return part.type === 'jobs' ? part.moves : [];
+    return 'txn' in step ? (step.txn.success ?? []).flatMap(movesOf) : [];
+  };
+  return (id) =>
+    txn.mock.calls
+      .flatMap(([request]) => movesOf({ txn: request }))
+      .flatMap((move) => (move.type === 'end' && idOf(move) === id ? move.keepMs : []))
+      .at(-1);
 }

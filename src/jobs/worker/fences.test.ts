@@ -1,3 +1,4 @@
+import { setTimeout as wait } from 'node:timers/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { rethrow } from '../../lib/index.ts';
 import {
@@ -7,28 +8,20 @@ import {
   sharedMember,
 } from '../../recipes/testing/races.ts';
 import { encode, type Located } from '../format/index.ts';
+import { unknownNamesDueMs } from '../records/wait-reason.ts';
 import { WorkerRoom } from '../room/worker-room.ts';
-import type { JobHandler, JobRun, WorkerContext } from '../run/context.ts';
-import { Postponement, postpone, returnJob } from '../run/failed-runs.ts';
+import { type JobHandler, type JobRun, type WorkerContext, write } from '../run/context.ts';
+import { Postponement, postpone, putBack } from '../run/failed-runs.ts';
 import { HandlerScheduler } from '../run/handler-scheduler.ts';
-import { wakeJobs } from '../run/wake-jobs.ts';
-import { type Call, CheckpointStore } from '../steps/checkpoint-store.ts';
+import { type Call, CheckpointStore, JUST_TAKEN_MS } from '../steps/checkpoint-store.ts';
 import { DeadlockSearches } from '../steps/deadlock-search.ts';
 import { Events } from '../steps/events.ts';
 import { RaceObservation } from '../steps/promise-wrapper.ts';
-import { unknownNamesDueMs } from '../transitions/wait-reason.ts';
 import { CompletionBatcher } from './completions.ts';
-import { moveDueJobs } from './deferrals.ts';
-import { GlobalLimit } from './global-limit.ts';
 import { JobFetcher } from './job-fetcher.ts';
-import { Progress } from './job-run.ts';
-import { findUrgent, yieldToUrgent } from './lane-balancer.ts';
 import { runAlone } from './poison-jobs.ts';
-import { recordStart } from './prefetch.ts';
-import { RateBudget } from './rate.ts';
 import { RecentSuspensions } from './recent-suspensions.ts';
 import { Run, type RunServices } from './run.ts';
-import { StoppingRuns } from './stopping-runs.ts';
 import { UnknownNames } from './unknown-names.ts';
 
 /* The conditions of a worker's writes. Nothing tells the worker of a rival's change in time. */
@@ -49,8 +42,6 @@ function servicesOf(context: WorkerContext): RunServices {
     deadlocks: new DeadlockSearches(context, () => {}),
     observation: new RaceObservation(context),
     suspensions: new RecentSuspensions(context),
-    stopping: new StoppingRuns(context),
-    lease: 0n,
     room: new WorkerRoom(context),
     slotOf: () => Object({ lend() {}, lendIdle: () => false, notePause() {}, reclaim: () => null }),
     bookStart: async () => true,
@@ -106,7 +97,13 @@ test.each<[string, (run: JobRun, lose: Lose, note: (what: string) => void) => Pr
         .then(lose)
         .then(() => child('c', 1)),
   ],
-  ['a first step', ({ step }, lose, note) => lose().then(() => step('s', () => note('began')))],
+  [
+    'a first step',
+    ({ step }, lose, note) =>
+      lose()
+        .then(() => wait(JUST_TAKEN_MS + 2))
+        .then(() => step('s', () => note('began'))),
+  ],
 ])('a run that has lost its job ends without storing %s', async (_, handler) => {
   const scene = await queueScene(newClerk());
   const taken = await scene.take();
@@ -114,7 +111,7 @@ test.each<[string, (run: JobRun, lose: Lose, note: (what: string) => void) => Pr
   let lostAt = 0;
   const lose = async (): Promise<void> => {
     notes.push('lost');
-    await scene.touch(taken.entry.key);
+    await scene.lose(taken);
     lostAt = await scene.revision();
   };
   await run(scene, taken, (_job, tools) => handler(tools, lose, (what) => notes.push(what)));
@@ -122,40 +119,21 @@ test.each<[string, (run: JobRun, lose: Lose, note: (what: string) => void) => Pr
   expect(await scene.revision()).toBe(lostAt);
 });
 
-const stage = {
-  others: Promise.resolve(),
-  draining: new AbortController().signal,
-  start: async () => {},
-};
-
-test.each<[string, (context: WorkerContext, taken: Located) => Promise<unknown>]>([
-  ['puts it back', returnJob],
-  ['records its start', recordStart],
-  ['runs it alone', (context, taken) => runAlone(context, taken, stage)],
-])('only the worker that still has a job %s', async (_, write) => {
-  for (const isLost of [false, true]) {
-    const scene = await queueScene(newClerk());
-    const taken = await scene.take();
-    if (isLost) await scene.touch(taken.entry.key);
-    const before = await scene.revision();
-    await write(scene.context, taken);
-    expect((await scene.revision()) - before).toBe(isLost ? 0 : 1);
-  }
-});
-
-test("the record of a run's start does not replace its progress", async () => {
-  const { context, jobs, take } = await queueScene(newClerk());
-  const taken = await take();
-  await new Progress(context, taken).report(50, false);
-  await recordStart(context, taken);
-  expect(await jobs.status('a')).toMatchObject({ progress: 50 });
+test('only the worker that still has a job puts it back, or runs it alone', async () => {
+  const { context, lose, revision, take } = await queueScene(newClerk());
+  const [taken, start] = [await take(), vi.fn(async () => {})];
+  await lose(taken);
+  const before = await revision();
+  await write(context, putBack(taken, taken.job));
+  await runAlone(context, taken, { others: Promise.resolve(), draining: context.signal, start });
+  expect([await revision(), start.mock.calls]).toEqual([before, []]);
 });
 
 test('of two jobs that end together, only the one that is still taken is completed', async () => {
-  const { context, jobs, take, touch } = await queueScene(newClerk());
+  const { context, jobs, take, lose } = await queueScene(newClerk());
   await jobs.add('second', { id: 'b' });
   const [lost, kept, services] = [await take(), await take(), servicesOf(context)];
-  await touch(lost.entry.key);
+  await lose(lost);
   const quick = (taken: Located): Located => ({
     ...taken,
     job: { ...taken.job, keepHistory: undefined },
@@ -165,51 +143,74 @@ test('of two jobs that end together, only the one that is still taken is complet
   expect(states).toMatchObject([{ state: 'pending' }, { state: 'done' }]);
 });
 
-test.each([undefined, { jobs: 10, perMs: HOUR_MS }])(
-  'a worker takes no job without its own key, or from a paused queue (rate %j)',
-  async (rate) => {
+test('a worker takes no job without its own key, or from a paused queue', async () => {
+  const { clerk, context, jobs, keys } = await queueScene(newClerk());
+  const fetcher = new JobFetcher(context, context.signal);
+  const take = async () => (await fetcher.take({ slots: 1 })).jobs;
+  await expect(take()).rejects.toMatchObject({ code: 'LEASE_LOST' });
+  await clerk.put(keys.workers + context.worker, '');
+  await jobs.pause();
+  expect(await take()).toEqual([]);
+  await jobs.resume();
+  expect(await take()).toHaveLength(1);
+});
+
+test.each([
+  ['a fresh offer', 0, {}, true],
+  ['an offer that may be old', HOUR_MS, {}, false],
+  ['the offer of a job in a group', 0, { group: 'g' }, false],
+])(
+  'only a fresh offer without limits begins before it is accepted: %s',
+  async (_, frozenMs, options, isEarly) => {
     const { clerk, context, jobs, keys } = await queueScene(newClerk());
-    const take = (): Promise<unknown> => {
-      // Without the stop, a refused worker would wait for a change.
-      const draining = new AbortController();
-      beforeTxn(clerk, async () => draining.abort());
-      const listener = { draining: draining.signal, onJobs() {}, onPaused() {}, onError() {} };
-      const own = { ...context, options: rate ? { rate } : {} };
-      return new JobFetcher(own, new GlobalLimit(own, Object({ spare: 0 })), listener).take(
-        1,
-        null,
-      );
-    };
-    expect(await take()).toEqual([]);
-    await clerk.put(`${keys.workers}w`, '');
-    await jobs.pause();
-    expect(await take()).toEqual([]);
-    await jobs.resume();
-    expect(await take()).toHaveLength(1);
+    let nowMs = 0;
+    const clock = Object.assign(Object.create(context.clock), { nowMs: () => nowMs });
+    const fetcher = new JobFetcher({ ...context, clock }, context.signal);
+    await clerk.put(keys.workers + context.worker, '');
+    await fetcher.take({ slots: 1 });
+    const offer = fetcher.awaitOffer(1, context.signal);
+    nowMs += frozenMs;
+    await jobs.add(1, options);
+    const { jobs: taken, lapsed } = await offer;
+    expect([taken.length, lapsed !== undefined, (await lapsed) ?? []]).toEqual([1, isEarly, []]);
   },
 );
+
+test('a job does not begin if its old offer has moved on', async () => {
+  const { clerk, context, jobs, keys } = await queueScene(newClerk());
+  await clerk.put(keys.workers + context.worker, '');
+  beforeTxn(clerk, () => jobs.cancel('a'), 'report');
+  const offer = await new JobFetcher(context, context.signal).awaitOffer(1, context.signal);
+  expect(offer.jobs).toEqual([]);
+});
 
 /** Suspends a job until the event `e`. It has seen no event after it was taken. */
 function suspend(context: WorkerContext, taken: Located): Promise<unknown> {
   const suspension = {
     fields: { waitsFor: ['e'] },
-    eventsRevision: taken.entry.modRevision,
+    awaits: [Uint8Array.of(0x65)],
+    eventsRevision: taken.revision,
     needsMark: false,
   };
   return postpone(context, taken, new Postponement(Date.now() + HOUR_MS, suspension));
 }
 
 test('a job is not suspended if its event has just arrived', async () => {
-  const { context, jobs, keys, keysIn, take } = await queueScene(newClerk());
+  const { context, jobs, take } = await queueScene(newClerk());
   const taken = await take();
   await jobs.send('a', 'e');
   await suspend(context, taken);
-  expect(await keysIn(keys.ready)).toHaveLength(1);
+  expect(await jobs.counts()).toMatchObject({ ready: 1 });
 });
 
 test("a wait's timeout does not replace an event that has just arrived", async () => {
   const { context, jobs, take } = await queueScene(newClerk());
-  const own = { taken: await take(), stop: new AbortController(), checkFence: async () => {} };
+  const own = {
+    taken: await take(),
+    takenRows: null,
+    stop: new AbortController(),
+    checkFence: async () => {},
+  };
   const call = { ...servicesOf(context), ...own } as unknown as Call;
   const store = new CheckpointStore(call);
   const events = new Events(call, store);
@@ -218,20 +219,6 @@ test("a wait's timeout does not replace an event that has just arrived", async (
   await events.timeOut('e', Date.now());
   await events.read(['e']);
   expect(events.get('e')).toMatchObject({ value: 'in time' });
-});
-
-test.each<[string, (scene: QueueScene) => Promise<unknown>]>([
-  ['the job is cancelled', ({ jobs }) => jobs.cancel('a')],
-  ['the job is taken', ({ jobs, take }) => jobs.reschedule('a', 0).then(take)],
-  ['its notice is renewed', ({ keys, touch }) => touch(`${keys.noticesOf('a')}e`)],
-])('a notice wakes no job if meanwhile %s', async (_, rival) => {
-  const scene = await queueScene(newClerk());
-  const { clerk, context, jobs, keys } = scene;
-  await suspend(context, await scene.take());
-  await jobs.send('a', 'e');
-  beforeTxn(clerk, () => rival(scene));
-  await wakeJobs(context, (await clerk.range({ prefix: keys.notices })).entries);
-  expect(await scene.keysIn(keys.ready)).toEqual([]);
 });
 
 test.each<[string, (scene: QueueScene, run: JobRun) => Promise<unknown>, unknown]>([
@@ -264,85 +251,11 @@ test.each<[string, (scene: QueueScene, run: JobRun) => Promise<unknown>, unknown
 test('a job does not wait long for its name if a worker has just arrived', async () => {
   const warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
   onTestFinished(() => warned.mockRestore());
-  const { clerk, context, keys, keysIn, take } = await queueScene(newClerk());
+  const { clerk, context, jobs, keys, take } = await queueScene(newClerk());
   const taken = await take();
   beforeTxn(clerk, () => clerk.put(`${keys.workers}new`, encode({ holder: 'new' })));
   await new UnknownNames(context).defer(taken);
-  expect(await keysIn(keys.later)).toHaveLength(1);
-  expect(await keysIn(keys.dueAt(unknownNamesDueMs(Date.now())))).toEqual([]);
-});
-
-test('a successor is not delayed again if its predecessor has just ended', async () => {
-  const { clerk, context, jobs, keys, take } = await queueScene(newClerk());
-  const edit = { priority: 1, deduplication: { id: 'doc', replace: true } };
-  const { id } = await jobs.add(1, edit);
-  await take().then(() => jobs.add(2, edit));
-  beforeTxn(clerk, () => jobs.cancel(id));
-  expect(await moveDueJobs(context, (await clerk.range({ prefix: keys.later })).entries)).toBe(0);
-});
-
-test('an urgent job gets no lane if it has just been cancelled', async () => {
-  const { context, jobs, take } = await queueScene(newClerk());
-  const tenant = { group: 't', groupConcurrency: 1 };
-  for (const priority of [2, 1]) await jobs.add(1, { ...tenant, id: `${priority}`, priority });
-  const taken = await take();
-  const urgent = await findUrgent(context, taken);
-  expect(await jobs.cancel(String(urgent?.job.id))).toBe(true);
-  expect(await yieldToUrgent(context, taken, urgent)).toBe(false);
-});
-
-const RATE = { jobs: 100, perMs: HOUR_MS };
-
-/** The rate's key with a block of three takes, which began after this version. */
-function block(baseVersion: number, lastMs = Date.now()): string {
-  const takes = [
-    [baseVersion, 1],
-    [lastMs, 3],
-  ] as const;
-  return encode({ takes, hasBlock: true });
-}
-
-test.each<[string, (string | null)[], boolean]>([
-  ['another take from it', [block(1)], true],
-  ['its last take', [block(1), block(1)], false],
-  ['a later block', [block(2)], false],
-  ['an earlier block', [block(0)], false],
-  ['an equal block in a new key', [null, block(1)], false],
-])("a take from a rate's block notices %s", async (_, rivals, isGranted) => {
-  const { clerk, context, keys } = await queueScene(newClerk());
-  for (const value of ['', block(1)]) await clerk.put(keys.rate, value);
-  const booking = new RateBudget(context, RATE, await clerk.getEntry(keys.rate)).bookFromBlock(1);
-  for (const value of rivals) await (value ? clerk.put(keys.rate, value) : clerk.delete(keys.rate));
-  expect((await clerk.txn({ compares: booking?.compares ?? [] })).succeeded).toBe(isGranted);
-});
-
-test("a slow take neither sets a block's time back nor replaces a later take", async () => {
-  const { clerk, context, keys } = await queueScene(newClerk());
-  const { revision } = await clerk.put(keys.rate, block(0));
-  const allowance = new RateBudget(context, RATE, await clerk.getEntry(keys.rate));
-  const booking = allowance.book({ ready: 1, room: 1 });
-  const later = block(0, Date.now() + HOUR_MS);
-  await clerk.put(keys.rate, later);
-  await clerk.txn({ compares: booking.compares, success: [booking.step] });
-  const slow = { ...booking, isFromBlock: false, stampedMs: 0 };
-  expect(await allowance.confirm(slow, { jobs: 1, revision })).toBe(false);
-  expect(await clerk.getEntry(keys.rate)).toMatchObject({ value: later, version: 3 });
-});
-
-test.each<[string, number, (scene: QueueScene, key: string) => Promise<unknown>]>([
-  ['unchanged', 1, async () => {}],
-  ['renewed', 0, ({ touch }, key) => touch(key)],
-  ['deleted', 0, ({ clerk }, key) => clerk.delete(key)],
-])('a late advance of a group whose mark is %s starts %i jobs', async (_, count, rival) => {
-  const scene = await queueScene(newClerk());
-  const { jobs, keys, keysIn, take } = scene;
-  const edit = { delayMs: HOUR_MS, deduplication: { id: 'doc', replace: true } };
-  await take();
-  for (const options of [edit, { group: 'g' }, { group: 'g' }]) await jobs.add(1, options);
-  // After a replacement, the group advances in a second write.
-  await run(scene, await take(), async (_job, { tx }) => {
-    await jobs.add(2, { ...edit, tx });
-    await rival(scene, keys.busy('g'));
-  });
-  expect(await keysIn(keys.ready)).toHaveLength(count);
+  const dueMs = Number((await jobs.inspect('a'))?.dueAt);
+  expect(dueMs).toBeLessThan(Date.now() + 2_000);
+  expect(dueMs).not.toBe(unknownNamesDueMs(Date.now()));
 });

@@ -13,8 +13,8 @@ import { Prng } from '../../lib/index.ts';
 import { type JobHandler, type Queue, queue, type WorkOptions } from '../../recipes/index.ts';
 import { drawShortcuts } from '../../recipes/testing/shortcuts.ts';
 import { withVirtualCluster } from '../../sim/app/index.ts';
-import { OWN_WATCHES_MAX } from '../producer/status-watch.ts';
-import { SEARCH_PAUSE_MS } from './key-repair.ts';
+import { OWN_WATCHES_MAX } from '../producer/journal.ts';
+import { crashWorkerOf } from '../testing/job-scene.ts';
 
 /* Many workers on one state machine. The simulator only gives them virtual time. */
 
@@ -58,7 +58,7 @@ function withFleet<T>(use: (fleet: Fleet) => Promise<T>): Promise<T> {
       const working = queue(own, 'q').work(handler, { ...quiet, ...options?.(own) });
       await wait(50);
       const newest = { sortBy: 'createRevision', descending: true, limit: 1 } as const;
-      const [entry] = (await clerk.range({ prefix: 'queue/q/worker/' }, newest)).entries;
+      const [entry] = (await clerk.range({ prefix: 'queue/q/control/worker/' }, newest)).entries;
       const stop = () => {
         if (channels.state === 'mute') channels.reset();
         channels.state = 'up';
@@ -115,9 +115,9 @@ slow(`a job, a cancel and a stop take few requests with ${MANY} workers`, () =>
   withFleet(async ({ jobs, start, requestsOf }) => {
     const workers = await start(MANY, (job, run) => job.data === null || hang(job, run));
     await wait(10_000);
-    // A clerk's first add also reads the offset of the queue's orders.
-    expect(await requestsOf(() => jobs.add(null))).toBeLessThanOrEqual(11);
-    expect(await requestsOf(() => jobs.add(null, { delayMs: 100 }))).toBeLessThanOrEqual(20);
+    // The add, the held take, its acceptance, the end, and a take that finds nothing.
+    expect(await requestsOf(() => jobs.add(null))).toBeLessThanOrEqual(6);
+    expect(await requestsOf(() => jobs.add(null, { delayMs: 100 }))).toBeLessThanOrEqual(7);
     const [id = ''] = await addJobs(jobs, MANY);
     // Each worker records its long run once.
     await wait(4_500);
@@ -129,58 +129,10 @@ slow(`a job, a cancel and a stop take few requests with ${MANY} workers`, () =>
   }),
 );
 
-slow('globalConcurrency costs one more read for each take', () =>
-  withFleet(async ({ jobs, start, requestsOf }) => {
-    const requestsWith = async (options: WorkOptions): Promise<number> => {
-      const [worker] = await start(1, vi.fn(), () => options);
-      // A clerk's first add takes more requests.
-      await jobs.add(null).then(() => wait(1_000));
-      return await requestsOf(() => jobs.add(null)).finally(worker?.stop);
-    };
-    // The first take gets the job, and the second finds the queue empty.
-    const limited = await requestsWith({ globalConcurrency: 2 });
-    expect(limited - (await requestsWith({ globalConcurrency: null }))).toBe(2);
-  }),
-);
-
-slow('with takeOwnJobs, an idle worker takes its own job at once, but not the next one', () =>
-  withFleet(async ({ clerk, jobs, start, requestsOf }) => {
-    const [seen, stop] = [[] as string[], new AbortController()];
-    await start(3, (job, run) => seen.push(`other ${job.data}`) && hang(job, run));
-    const own: JobHandler = (job, run) => seen.push(`own ${job.data}`) && hang(job, run);
-    const options = { concurrency: 5, graceMs: 0, leaseTtlMs: 600_000, signal: stop.signal };
-    const working = jobs.work(own, { ...options, takeOwnJobs: true });
-    await wait(10_000);
-    await jobs.add('delayed', { delayMs: 600_000 });
-    await wait(1_000);
-    // A read, the add and the take. No worker is woken.
-    expect(await requestsOf(() => queue(clerk, 'q').add(1))).toBe(3);
-    await requestsOf(() => jobs.add(2));
-    expect(seen).toEqual(['own 1', 'other 2']);
-    stop.abort();
-    await working;
-  }),
-);
-
-slow('without that option, a job is not taken yet when its add returns', () =>
-  withFleet(async ({ clerk, jobs, start }) => {
-    const [seen, stop] = [[] as string[], new AbortController()];
-    await start(1, () => seen.push('other'));
-    const working = jobs.work(() => seen.push('own'), { signal: stop.signal });
-    await wait(1_000);
-    const txn = vi.spyOn(clerk, 'txn');
-    await jobs.add(1);
-    expect(txn).toHaveBeenCalledTimes(1);
-    stop.abort();
-    await working.then(() => wait(1_000));
-    expect(seen).toEqual(['other']);
-  }),
-);
-
 slow('a job begins after its add has returned, and not in a paused queue', () =>
   withFleet(async ({ jobs }) => {
     const [seen, stop] = [[] as string[], new AbortController()];
-    const options = { takeOwnJobs: true, signal: stop.signal };
+    const options = { signal: stop.signal };
     const working = jobs.work(({ data }) => seen.push(`ran ${data}`), options);
     for (const data of ['first', 'paused']) {
       await wait(1_000);
@@ -212,7 +164,7 @@ slow(`${MANY} workers do not all race for each job under a rate`, () =>
 some.each([
   ['ready', 5, 1_000],
   ['delayed', 1, 1_000],
-  ['delayed', 2, 3_500],
+  ['delayed', 5, 1_000],
 ])('a %s job starts beside %i frozen workers within %i ms', (state, frozen, withinMs) =>
   withFleet(async ({ jobs, start }) => {
     const handler = vi.fn();
@@ -233,34 +185,8 @@ slow('the jobs of a lost worker run again within a second, although the keeper i
     await addJobs(jobs, 3);
     await wait(100);
     for (const each of [keeper, lost]) each?.freeze();
-    await Promise.all([clerk.delete(lost?.key ?? ''), wait(1_000)]);
-    expect((await jobs.list('ready')).jobs).toMatchObject([{ runs: 1 }]);
-  }),
-);
-
-slow('a worker that becomes the keeper again starts no search beside its last one', () =>
-  withFleet(async ({ clerk, jobs, start }) => {
-    const slowScan = Promise.withResolvers<void>();
-    let searches = 0;
-    await start(1, hang, (own) => {
-      const scan = own.scan.bind(own);
-      vi.spyOn(own, 'scan').mockImplementation(async function* (span, options) {
-        if (Object(span).from === 'queue/q/' && ++searches === 1) await slowScan.promise;
-        yield* scan(span, options);
-      });
-      return {};
-    });
-    await jobs.add(null);
-    await wait(2 * SEARCH_PAUSE_MS);
-    const rival = `queue/q/worker/${'0'.repeat(15)}`;
-    await clerk.put(rival, '');
-    await wait(100);
-    await clerk.delete(rival);
-    await wait(2 * SEARCH_PAUSE_MS);
-    expect.soft(searches).toBe(1);
-    slowScan.resolve();
-    await wait(2 * SEARCH_PAUSE_MS);
-    expect(searches).toBe(2);
+    await Promise.all([expire(clerk, lost?.key ?? ''), wait(1_000)]);
+    expect(await jobs.counts()).toMatchObject({ ready: 1, running: 2 });
   }),
 );
 
@@ -332,8 +258,7 @@ slow.each([
     const { worker, ids } = await hangWithPrefetched(fleet);
     await wait(ms);
     worker.freeze();
-    using warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
-    await fleet.clerk.delete(worker.key);
+    await expire(fleet.clerk, worker.key);
     const onError = vi.fn();
     await fleet.start(
       1,
@@ -343,9 +268,6 @@ slow.each([
     const runs = await Promise.all(ids.slice(20).map((id) => fleet.jobs.result(id)));
     expect(runs).toEqual([run, ...Array(9).fill(1)]);
     expect(onError).toHaveBeenCalledTimes(run - 1);
-    // The crash is reported even if it counts for no job.
-    const said = 'a worker died, and 10 of its prefetched jobs run again';
-    expect(String(warned.mock.calls).includes(said)).toBe(run === 1);
   }),
 );
 
@@ -366,7 +288,7 @@ slow('a prefetched job does not start after its cancel', () =>
 
 const SEEDS = seedsOr(sized({ quick: 1, wide: 4, full: 10, exhaustive: 100 }));
 
-test.each(SEEDS)('unequal workers keep a rate with blocks, and use it (seed %i)', (seed) =>
+test.each(SEEDS)('unequal workers keep a rate, and use it (seed %i)', (seed) =>
   withFleet(async ({ jobs, start }) => {
     const [prng, times] = [new Prng(seed), [] as number[]];
     const rate = { jobs: 30 + prng.below(30), perMs: 2_000 };
@@ -403,9 +325,7 @@ slow.each(SEEDS)('shortcuts change no outcome beside a job that kills workers (s
     const poison = `${20 + prng.below(40)}`;
     const handler: JobHandler = async ({ id, group }, { tx, signal, step }) => {
       if (id === poison) {
-        const { entries } = await clerk.range({ prefix: 'queue/q/taken/' });
-        const own = entries.find(({ value }) => JSON.parse(value).id === id);
-        await expire(clerk, `queue/q/worker/${own?.key.split('/')[3]}`);
+        await crashWorkerOf(clerk, id);
         await untilAborted(signal);
       }
       if (id.endsWith('7')) await step('step', (own) => own.tx.increment(`count/${id}`));
@@ -428,6 +348,6 @@ slow.each(SEEDS)('shortcuts change no outcome beside a job that kills workers (s
     expect(await clerk.get('log')).toBe(
       harmless.map(({ id, group }) => (group ? `${id} ` : '')).join(''),
     );
-    expect(await leftovers(clerk)).toEqual([`queue/q/failed/${poison}`]);
+    expect([await leftovers(clerk), await jobs.failed()]).toMatchObject([[], [{ id: poison }]]);
   }),
 );

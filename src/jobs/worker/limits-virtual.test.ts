@@ -73,7 +73,7 @@ some.each([1, 2, 10])('with concurrency %i, a small tenant starts among the firs
 );
 
 slow('a long job, a delay and a pause leave the other places of a group in use', () =>
-  withQueue(async ({ clerk, jobs, work, end }) => {
+  withQueue(async ({ jobs, work, end }) => {
     const [{ seen, handler }, tenant] = [timed(), { group: 't', groupConcurrency: 2 }];
     await jobs.add(50_000, { ...tenant, id: 'long' });
     await jobs.add(1, { ...tenant, id: 'failing', backoffMs: 9_000 });
@@ -90,7 +90,6 @@ slow('a long job, a delay and a pause leave the other places of a group in use',
     expect([seen.order.slice(7).sort(), seen.peak]).toEqual([['delayed', 'late'], 2]);
     await jobs.cancel('failing');
     expect([await end('long'), warnings()]).toEqual(['t', '']);
-    expect((await clerk.range({ prefix: 'queue/q/busy/' })).count).toBe(0);
   }),
 );
 

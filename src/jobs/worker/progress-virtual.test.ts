@@ -2,7 +2,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import type { Clerk } from '../../client/index.ts';
 import { slow, some } from '../../io/testing/tiers.ts';
-import { type JobHandler, workflow } from '../../recipes/index.ts';
+import { type JobHandler, queue, watchJobs, workflow } from '../../recipes/index.ts';
 import { collectWarnings, down, HOUR_MS, withJob } from '../testing/job-scene.ts';
 
 const warnings = collectWarnings();
@@ -11,11 +11,14 @@ const QUIET = { backoffMs: 1_000, onError() {} };
 /** Each change of the progress of job `a` while it was not done, from the history of its status. */
 async function reportsOf(clerk: Clerk): Promise<unknown[]> {
   const seen: unknown[] = [undefined];
-  const { revision: last } = await clerk.range('queue/q/id/a');
-  for (let revision = 1; revision <= last; revision++) {
-    const { entries } = await clerk.range('queue/q/id/a', { revision });
-    const { state, progress } = JSON.parse(entries[0]?.value ?? '{}');
-    if (state !== 'done' && progress !== seen.at(-1)) seen.push(progress);
+  const { revision: last } = await clerk.range('any');
+  for await (const { revision, changes } of await watchJobs(queue(clerk, 'q'), {
+    fromRevision: 1,
+  })) {
+    for (const { id, status } of changes)
+      if (id === 'a' && status?.state === 'pending' && status.progress !== seen.at(-1))
+        seen.push(status.progress);
+    if (revision >= last) break;
   }
   return seen.slice(1);
 }
@@ -95,7 +98,7 @@ slow.each(['loses its lease', 'stops'])('progress outlasts a worker that %s in a
     const stop = await wait(1_000, work(handler, { ...QUIET, graceMs: 100 }));
     if (how === 'stops') await stop().then(() => work(handler, QUIET));
     else {
-      const { entries } = await clerk.range({ prefix: 'queue/q/worker/' });
+      const { entries } = await clerk.range({ prefix: 'queue/q/control/worker/' });
       await clerk.leases.revoke(entries[0]?.lease ?? 0n);
     }
     await end();

@@ -12,8 +12,8 @@ test('a worker records a bounded number of long runs and attempts', async () => 
     sinceMs: 1,
     runningAttempts: Array(LONG_ATTEMPTS_MAX + 1).fill({ sinceMs: 1 }),
   };
-  const all = Array(LONG_RUNS_MAX + 1).fill({ taken: { entry: { key: 'w/1' } }, activity });
-  void recordLongRuns(Object({ clerk: { txn }, clock, keys: new Keys('q') }), 1n, () => all);
+  const all = Array(LONG_RUNS_MAX + 1).fill({ taken: { job: { id: 'a' } }, activity });
+  void recordLongRuns(Object({ clerk: { txn }, clock, keys: new Keys('q') }), () => all);
   await clock.advanceAsync(LONG_RUN_MS);
   const { runs } = JSON.parse(txn.mock.lastCall?.[0].success[0].value);
   expect([runs.length, runs[0].steps.length]).toEqual([LONG_RUNS_MAX, LONG_ATTEMPTS_MAX]);

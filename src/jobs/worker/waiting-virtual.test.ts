@@ -93,7 +93,7 @@ slow.each([true, false])(
         await sleep('day', HOUR_MS);
       };
       await wait(stops ? 300 : 6_000, work({ trial }));
-      expect(seen).toEqual([{ state: 'pending', attempts: 0 }]);
+      expect(seen).toEqual([{ state: 'pending', attempts: 0, isRunning: true }]);
       expect(await jobs.inspect('a')).toMatchObject({ sleep: 'day', error: null });
     }),
 );

@@ -7,7 +7,7 @@ import {
   sleepOrThrow,
   type Timer,
 } from '../../io/index.ts';
-import { hasCode, isOfStore, watchForOutage, withoutTimeout } from '../../work/index.ts';
+import { isOfStore, watchForOutage, withoutTimeout } from '../../work/index.ts';
 import { encode, type Located, workerNameOf } from '../format/index.ts';
 import { openQueue } from '../migration/index.ts';
 import { waitAtMost } from '../records/changes.ts';
@@ -411,18 +411,15 @@ export class Worker {
     const { taken } = run;
     try {
       const { parent } = taken.job;
-      // The job's end writes to its parent's queue. Without the right, that commit tells so.
+      // The job's end writes to its parent's queue.
       const opening =
         parent &&
         openQueue(context, context.keys.sibling(parent.queue), withoutTimeout(context.signal));
-      if (opening)
-        await opening.catch(
-          (error) => hasCode(error, 'PERMISSION_DENIED') || Promise.reject(error),
-        );
+      if (opening) await opening;
       if (taken.record.losses > 0) await recordLostWorker(context, taken);
       else if (!hasHandler(context.names, taken.job)) await this.#unknownNames.defer(taken);
       else {
-        if (taken.job.isDeferred) this.#spawn(this.#unknownNames.clear(taken));
+        if (taken.job.isDeferred) await this.#unknownNames.clear(taken);
         const mustAccept = mustBeAccepted(taken) && this.#offered.delete(taken);
         const isLapsed = mustAccept && (await this.#fetcher.accept([taken])).length > 0;
         await this.#services.scheduler.turn();

@@ -1,6 +1,7 @@
 import {
   type AccessNeed,
   type Caller,
+  type JobMove,
   type KeyRange,
   KvError,
   movedRange,
@@ -158,7 +159,7 @@ export class AccessGuard {
         return;
       }
       case 'jobs':
-        demand(rights, 'read', prefixRange(step.root));
+        if (!step.moves.every(isBlind)) demand(rights, 'read', prefixRange(step.root));
         return demand(rights, 'write', prefixRange(step.root));
       case 'readJobs':
         return demand(rights, 'read', rangeOfReadJobs(step));
@@ -190,4 +191,9 @@ function demandKey(rights: Rights, access: 'read' | 'write', key: Uint8Array): v
 
 function denied(): KvError {
   return new KvError('PERMISSION_DENIED', 'permission denied');
+}
+
+/** Its result shows nothing of another job. So a worker needs no right to read its `failureQueue`. */
+function isBlind(move: JobMove): boolean {
+  return move.type === 'release' || (move.type === 'add' && move.deduplication.length === 0);
 }

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, onTestFinished, vi } from 'vitest';
 import { MOVES } from '../../api/index.ts';
 import type { Clerk } from '../../client/index.ts';
 import { Keys, type Located, locate, workerNameOf } from '../../jobs/format/index.ts';
-import { movesOn, resultsOf } from '../../jobs/records/writes.ts';
+import { giveBack, movesOn, resultsOf } from '../../jobs/records/writes.ts';
 import type { WorkerContext } from '../../jobs/run/context.ts';
 import { WorkerSettings } from '../../jobs/run/worker-settings.ts';
 import { Members } from '../../server/testing/members.ts';
@@ -27,11 +27,12 @@ export function sharedMember(): () => Clerk {
   return () => clerk.within(`${++count}/`);
 }
 
-/** Runs `rival` once, after the reads of a call and just before its next `txn` with this text. */
+/** Runs `rival` once, after the reads of a call and just before its next write with this text. */
 export function beforeTxn(clerk: Clerk, rival: () => Promise<unknown>, holding = ''): void {
   const txn = clerk.txn.bind(clerk);
   const spy = vi.spyOn(clerk, 'txn').mockImplementation(async (...given) => {
-    if (!inspect(given[0], { depth: 5 }).includes(holding)) return await txn(...given);
+    const text = inspect(given[0], { depth: 7 });
+    if (!text.includes(holding) || text.includes('readJobs')) return await txn(...given);
     spy.mockRestore();
     await rival();
     return await clerk.txn(...given);
@@ -67,14 +68,21 @@ export async function queueScene(clerk: Clerk) {
     context,
     keysIn,
     revision: async (): Promise<number> => (await clerk.range('any')).revision,
-    /** Gives a key a new revision, which breaks every fence on it. */
-    touch: (key: string): Promise<unknown> => clerk.append(key, ''),
+    /** Gives the job another revision, as a rival's move does. */
+    lose: (taken: Located): Promise<unknown> =>
+      clerk.txn({ success: [movesOn(keys, [giveBack(taken)])] }),
     /** Takes the first ready job for the worker. */
     async take(): Promise<Located> {
-      const success = [movesOn(keys, [{ ...MOVES.take, lease, slots: 1 }])];
-      const [record] = resultsOf(await clerk.txn({ success }))[0]?.jobs ?? [];
-      if (record === undefined) throw new Error('no job is ready');
-      return locate(keys, record);
+      return await takeJob(clerk, keys, lease);
     },
   };
+}
+
+/** Takes the first ready job, by default for a new lease. */
+export async function takeJob(clerk: Clerk, keys: Keys, given?: bigint): Promise<Located> {
+  const lease = given ?? (await clerk.lease({ ttlMs: 60_000 })).id;
+  const success = [movesOn(keys, [{ ...MOVES.take, lease, slots: 1 }])];
+  const [record] = resultsOf(await clerk.txn({ success }))[0]?.jobs ?? [];
+  if (record === undefined) throw new Error('no job is ready');
+  return locate(keys, record);
 }
