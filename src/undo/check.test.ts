@@ -11,11 +11,11 @@ test('the check of an undo writes nothing, and finds missing rights in advance',
   await queue(clerk, 'q').add(1);
   await clerk.put('ann/k', '');
   const { revision } = await clerk.put('readable', '');
-  for (const prefix of ['ann/', 'readable', 'queue/q/ready/']) await clerk.delete({ prefix });
+  for (const prefix of ['ann/', 'readable', 'queue/q/control/']) await clerk.delete({ prefix });
   await member.json('auth/role/add', { name: 'ann' });
   for (const [permType, key, end] of [
     ['READ', 'q', 's'],
-    ['READWRITE', 'queue/q/ready/', 'queue/q/ready0'],
+    ['READWRITE', 'queue/q/control/', 'queue/q/control0'],
   ] as const) {
     const perm = { permType, key: b64(key), range_end: b64(end) };
     await member.json('auth/role/grant', { name: 'ann', perm });
@@ -31,7 +31,7 @@ test('the check of an undo writes nothing, and finds missing rights in advance',
   await check('ann/');
   expect(await ann.get('ann/k')).toBeNull();
   // A job's return also writes other keys of its queue.
-  for (const prefix of ['readable', 'queue/q/ready/']) {
+  for (const prefix of ['readable', 'queue/q/control/']) {
     await expect(check(prefix), prefix).rejects.toMatchObject({ code: 'PERMISSION_DENIED' });
   }
 });

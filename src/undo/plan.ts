@@ -22,7 +22,7 @@ export interface UndoRequest {
   readonly range: KeyRange;
   /** Deletes the keys that did not exist in the earlier state. */
   readonly deleteNew: boolean;
-  /** `skip` leaves the keys of recipes alone, and `raw` treats them like any other key, but for jobs. */
+  /** `skip` leaves the keys of recipes alone, and `raw` treats all but owner keys like any key. */
   readonly recipes?: 'skip' | 'raw' | undefined;
   /** Present if `old` has only the missing keys that its next revision deleted in these ranges. */
   readonly deletionIn?: readonly KeyRange[];
@@ -73,7 +73,8 @@ export async function planUndo(request: UndoRequest, onChange?: OnChange): Promi
   const planned = await plannedAt(request, revision);
   const { losses } = planned;
   if (losses.unsafe[0] !== undefined) {
-    const said = `the queue in ${JSON.stringify(losses.unsafe[0])} was used after it lost unconverted jobs`;
+    const root = JSON.stringify(losses.unsafe[0]);
+    const said = `the queue in ${root} was used after it lost unconverted jobs`;
     const ways = 'add --recipes skip; or --recipes raw, which may run finished jobs again';
     throw new KvError('INVALID_ARGUMENT', `${said}: ${ways}`);
   }
@@ -161,7 +162,9 @@ function isLeftToRecipe({ key, old, now }: Pair, undo: UndoRequest): boolean {
   const isOwner = 'root' in recipe && rootOfOwnerKey(key) !== null;
   const isJournal = 'root' in recipe && recipe.kind === 'id' && recipe.rest === '%journal';
   if (undo.recipes === 'raw' && !isOwner && !isJournal) return false;
-  if (undo.recipes === 'skip' || undo.old.revision !== undefined || now !== null) return true;
+  if (undo.recipes === 'skip' || undo.old.revision !== undefined) return true;
+  // Another value of an owner key stands for other jobs.
+  if (isOwner ? old === null : now !== null) return true;
   if (!('root' in recipe)) return recipe.kind !== 'answer';
   if (!isOwner && !holdsJob(newest)) return true;
   const said = `a backup cannot tell which jobs of queue ${JSON.stringify(recipe.name)} are done`;

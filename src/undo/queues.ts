@@ -40,7 +40,7 @@ export async function lostQueue(
   return stored > 0 || hasSettings ? { root, owner, jobs: stored - count('done') } : null;
 }
 
-/** The `key` of each unfinished job with one of these ids. Without `owner`, the queue is the live one. */
+/** The `key` of each unfinished job with one of these ids. `owner` names a deleted queue. */
 export async function keysOfJobs(
   store: UndoStore,
   { root, owner = EMPTY_BYTES }: { readonly root: Uint8Array; readonly owner?: Uint8Array },

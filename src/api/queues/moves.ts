@@ -79,7 +79,7 @@ export interface AddJob extends JobFields {
   readonly isStrict: boolean;
 }
 
-/** Adds a job that has lived elsewhere. It writes no line of the journal. Outcomes: `ok`; `exists`. */
+/** Adds a job that has lived elsewhere, without a line in the journal. Outcomes: `ok`; `exists`. */
 export interface RestoreJob extends JobFields {
   readonly type: 'restore';
   readonly state: (typeof RESTORED_STATES)[number];
@@ -196,7 +196,7 @@ export interface SendEvent {
   readonly value: Uint8Array;
   /** The event counts towards this limit of its job; 0 if it does not count. */
   readonly eventsMax: number;
-  /** Above 0, the move is `stale` unless the job awaits this very name until after this wall time. */
+  /** Above 0, the move is `stale` unless the job awaits this very name beyond this wall time. */
   readonly beforeMs: number;
 }
 
@@ -308,11 +308,11 @@ export interface ReadJobs {
   readonly root: Uint8Array;
   /** The answer lacks the ids that have no job. Without `statusOnly`, see also `jobReference`. */
   readonly ids: readonly Uint8Array[];
-  /** Gives only `id`, `key`, `state`, `revision` and `status`. It needs only the journal's right. */
+  /** Gives only `id`, `key`, `state`, `revision` and `status`. The journal's right is enough. */
   readonly statusOnly: boolean;
   /**
-   * Unless it is empty, it reads the deleted queue whose owner key had this value. The answer has no
-   * `counts` if that queue cannot return.
+   * Unless it is empty, it reads the deleted queue whose owner key had this value. The answer has
+   * no `counts` if that queue cannot return.
    */
   readonly owner: Uint8Array;
   /** Leaves out `status`, `body` and `data`. */

@@ -45,6 +45,7 @@ slow('del --in-parts is interrupted and repeated, and one undo brings all back',
   const { clerk, quorate } = await openCluster();
   const jobs = queue(clerk.within('app/'), 'q');
   await Promise.all(Array.from({ length: 20 }, (_, at) => jobs.add(at, { group: 'g' })));
+  await Promise.all(Array.from({ length: 39 }, (_, at) => clerk.put(`app/z${at}`, '')));
   const stop = new AbortController();
   const host = new TestHost({ signal: stop.signal });
   const print = host.err.bind(host);

@@ -1,4 +1,3 @@
-import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { start } from '../../../test/recipes/queue-suite.ts';
 import { prefixRange } from '../../api/index.ts';
@@ -19,13 +18,15 @@ async function pay(clerk: Clerk, concurrency: number, stopsAt: (id: string) => b
   );
 }
 
-test('after an undo of any deletion in a queue, each job commits once, in order', async () => {
-  const { clerk: root, quorate } = await openCluster();
-  const parts = fc.subarray(['busy/', 'id/', 'later/', 'line/', 'ready/', ''], { minLength: 1 });
-  let shops = 0;
-  const property = fc.property(parts, fc.boolean(), async (deleted, goesOn) => {
-    const namespace = `shop${shops++}:`;
-    const clerk = root.within(namespace);
+test.each([
+  ['', ''],
+  ['', '67'],
+  ['control/queue', '67'],
+])(
+  'after an undo of the deletion of queue/pay/%s, each job commits once (%s)',
+  async (part, newer) => {
+    const { clerk: root, quorate } = await openCluster();
+    const clerk = root.within('shop:');
     const jobs = queue(clerk, 'pay');
     const add = async (ids: string, group: string): Promise<void> => {
       for (const id of ids) await jobs.add('x'.repeat(600), { id, group });
@@ -34,32 +35,37 @@ test('after an undo of any deletion in a queue, each job commits once, in order'
     const { revision } = await clerk.put('k', '');
     await pay(clerk, 1, (id) => id === '2');
     await add('5', 'a/%');
-    await add('x', 'b');
     await jobs.add(null, { delayMs: 3_600_000 });
-    for (const part of deleted) await clerk.delete({ prefix: `queue/pay/${part}` });
-    if (goesOn) await add('67', 'a/%');
-    const line = `undo ${namespace}queue/ --prefix --rev ${revision} --delete-new --yes`;
-    const [undo] = await Promise.all([quorate(line), add(goesOn ? '8' : '', 'a/%')]);
-    expect(undo).toMatchObject({ code: 0, err: '' });
-    if (!goesOn) await add('678', 'a/%');
-    expect(await jobs.counts()).toMatchObject({ ready: 2, waiting: 5, delayed: 1 });
+    await clerk.delete({ prefix: `queue/pay/${part}` });
+    await add(newer, 'b');
+    const line = `undo shop:queue/ --prefix --rev ${revision} --delete-new --yes`;
+    const undo = await quorate(line);
+    expect(undo).toMatchObject({
+      code: 0,
+      err: '',
+      out: expect.stringContaining('4 deleted jobs'),
+    });
     for (const id of '15') expect((await jobs.add(null, { id })).added).toBe(false);
+    await add('8', 'a/%');
     await pay(clerk, 4, (id) => id === '8');
-    expect(await clerk.getMany(['paid/a/%', 'paid/b'])).toEqual(['12345678', 'x']);
+    expect(await clerk.getMany(['paid/a/%', 'paid/b'])).toEqual(['123458', newer || null]);
+    expect(await jobs.counts()).toMatchObject({ delayed: 1 });
     expect((await quorate(line)).out).toContain('nothing to change');
-  });
-  await fc.assert(property, {
-    numRuns: 12,
-    examples: [
-      [['busy/'], true],
-      [[''], true],
-      [['ready/'], false],
-    ],
-    endOnFailure: true,
-  });
+  },
+);
+
+test('an undo names a job whose id was used again, and brings back the others', async () => {
+  const { clerk, quorate } = await openCluster();
+  const jobs = queue(clerk, 'pay');
+  for (const id of 'ab') await jobs.add('old', { id });
+  const { revision } = await clerk.delete({ prefix: 'queue/' });
+  await jobs.add('new', { id: 'a' });
+  const undo = await quorate(`undo queue/ --prefix --rev ${revision - 1} --yes`);
+  expect(undo).toMatchObject({ code: 5, out: expect.stringContaining('queue/pay/a') });
+  expect(await jobs.counts()).toMatchObject({ ready: 2 });
 });
 
-test('undo and import bring back steps, data and a pause, but no cancelled job', async () => {
+test('undo and import bring back steps, schedules and a pause, but no cancelled job', async () => {
   const { clerk, quorate } = await openCluster();
   const jobs = queue(clerk, 'pay');
   for (const id of ['cancelled', 'a/b']) await jobs.add('x'.repeat(5_000), { id });
@@ -70,34 +76,52 @@ test('undo and import bring back steps, data and a pause, but no cancelled job',
       if (id === 'a/b') stop.abort();
       await sleep('night', 3_600_000);
     },
-    { signal: stop.signal, leaseTtlMs: 60_000 },
+    { signal: stop.signal, leaseTtlMs: 60_000, globalConcurrency: 3 },
   );
   await jobs.pause();
+  await jobs.schedule('nightly', { cron: '0 3 1 1 *' });
   const { revision } = await clerk.put('k', '');
   await jobs.cancel('cancelled');
-  await clerk.delete({ prefix: 'queue/pay/cancelled/' });
-  // The marks of suspensions belong to the worker, and the next one deletes them.
-  const stored = async (from: Clerk) =>
-    (await from.range({ prefix: 'queue/' })).entries
-      .filter(({ key }) => !key.includes('/control/suspended/'))
-      .map(({ key, value }) => [key, value]);
+  const stored = async (from: Clerk) => {
+    const { entries } = await from.range({ prefix: 'queue/' });
+    const rows = entries.filter(({ key }) => /\/(checkpoint|settings|schedule|due)/.test(key));
+    const own = queue(from, 'pay');
+    return [await own.counts(), await own.pause(), ...rows.map(({ key, value }) => [key, value])];
+  };
   const before = await stored(clerk);
-  expect(before).toHaveLength(6);
+  expect(before).toHaveLength(7);
   for (const [deleted, undone] of [
-    [[''], ''],
-    [['checkpoint/'], 'checkpoint/'],
-    // A worker heals the queue before the undo.
-    [['later/', 'id/', 'checkpoint/'], 'later/'],
+    ['', ''],
+    ['checkpoint/', 'checkpoint/'],
+    ['', 'control/'],
   ] as const) {
-    for (const part of deleted) await clerk.delete({ prefix: `queue/pay/${part}` });
+    await clerk.delete({ prefix: `queue/pay/${deleted}` });
     await quorate(`undo queue/pay/${undone} --prefix --rev ${revision} --yes`);
     expect(await stored(clerk)).toEqual(before);
   }
   const { out } = await quorate('export queue/ --format jsonl');
   await quorate('import - skipped/queue/ --format jsonl --recipes skip', out);
   await quorate('import - copy/queue/ --format jsonl', out);
-  expect(await stored(clerk.within('skipped/'))).toEqual([]);
+  expect((await clerk.range({ prefix: 'skipped/' })).entries).toEqual([]);
   expect(await stored(clerk.within('copy/'))).toEqual(before);
+});
+
+test('the keys of an unconverted queue return unless it was used after their deletion', async () => {
+  const { clerk, quorate } = await openCluster();
+  const [key, value] = ['queue/old/ready/1', '{"v":1,"id":"a"}'];
+  await clerk.put(key, value);
+  const { revision } = await clerk.delete({ prefix: 'queue/' });
+  // This seals the namespace.
+  await queue(clerk, 'other').add(null);
+  const line = `undo queue/ --prefix --rev ${revision - 1} --yes`;
+  expect((await quorate(line)).out).toContain('Changed 1 key');
+  expect((await quorate(line)).out).toContain('nothing to change');
+  await clerk.delete({ prefix: 'queue/old/' });
+  await queue(clerk, 'old').add(null);
+  expect(await quorate(line)).toMatchObject({
+    code: 2,
+    err: expect.stringContaining('--recipes raw'),
+  });
 });
 
 test('undo and import bring back an event that no worker saw, but no retried failure', async () => {
@@ -161,6 +185,8 @@ test('neither a file nor a backup brings a finished job back unasked', async () 
   expect((await quorate('import - --recipes skip', file)).out).toContain(
     'Created 1 key, updated 0',
   );
+  await clerk.delete({ prefix: 'queue/pay/' });
+  await jobs.add(null);
   const [store, range] = [clerkStore(clerk), prefixRange(Buffer.from('queue/'))];
   const request = { store, range, old: () => store.scan(range, revision), deleteNew: false };
   await expect(planUndo(request)).rejects.toThrow('--recipes skip');

@@ -16,8 +16,8 @@ import { firstRootFrom, headRowOf, moveTimers, NO_TIMES } from './directory.ts';
 import { Head } from './head.ts';
 
 /*
- * The ordinary key `control/queue` owns the rows of its queue. Its deletion deletes the queue, and a
- * put of the same value brings the queue back, until a compaction reaches that deletion.
+ * The ordinary key `control/queue` owns the rows of its queue. Its deletion deletes the queue, and
+ * a put of the same value brings the queue back, until a compaction reaches that deletion.
  */
 
 /** No value of an owner key is longer. */
@@ -143,9 +143,9 @@ const NO_OVERWRITE = 'owns its jobs, so it cannot be overwritten: leave it out, 
 const NO_RENAME =
   'owns its jobs, and a move cannot carry them: use quorate export and import, or drain the queue';
 const USED_AGAIN =
-  'cannot get its old value, because the queue was used again: quorate undo brings the old jobs back';
+  'cannot get its old value, because the queue was used again: run quorate undo instead';
 const NO_ROWS =
-  'came without its jobs, as in a mirror: use quorate export and import, or delete it to start empty';
+  'came without its jobs, as in a mirror: use quorate export and import, or delete that key';
 
 export function lacksRows(root: Uint8Array): KvError {
   return refusal(root, NO_ROWS);

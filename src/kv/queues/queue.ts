@@ -288,7 +288,7 @@ export class Queue {
     this.#changed.clear();
   }
 
-  /** Writes the changed rows but the head. Returns the bytes that they add, which may be negative. */
+  /** Writes the changed rows but the head. Returns their added bytes, which may be negative. */
   saveRows(): number {
     this.saveJobs();
     for (const list of Object.values(this.#lists)) list.save();
