@@ -1,7 +1,7 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import type { Clerk } from '../../client/index.ts';
-import { queue, watchJobs } from '../../recipes/index.ts';
+import { queue, type WorkOptions, watchJobs } from '../../recipes/index.ts';
 import { Keys } from '../format/index.ts';
 import { collectWarnings, HOUR_MS, type Scene, withQueue } from '../testing/job-scene.ts';
 import { convertQueue, passesFor } from './index.ts';
@@ -35,9 +35,9 @@ async function store(clerk: Clerk, ...all: OldKeys[]): Promise<void> {
 }
 
 /** The data of the jobs in the order of their starts, once no job is left to run. */
-async function starts({ work }: Scene): Promise<unknown[]> {
+async function starts({ work }: Scene, options: WorkOptions = {}): Promise<unknown[]> {
   const all: unknown[] = [];
-  const stop = work(({ data }) => void all.push(data));
+  const stop = work(({ data }) => void all.push(data), options);
   for (let count = -1; count < all.length; await wait(3_000)) count = all.length;
   await stop();
   return all;
@@ -185,19 +185,19 @@ test('done, failed and cancelled jobs keep their results, histories and times', 
     expect(await jobs.status('done')).toBeNull();
   }));
 
-test('the pause, the limits and the used rate carry over', () =>
+test('the pause and the used part of a rate carry over', () =>
   withQueue(async (scene) => {
     await store(scene.clerk, old('ready/', 1, 'a'), old('ready/', 2, 'b'), {
       'control/paused': { pausedMs: 1 },
       'control/rate': { takes: [[Date.now(), 2]] },
-      'control/settings': { settings: { rate: { jobs: 3, perMs: HOUR_MS } } },
     });
-    expect(await starts(scene)).toEqual([]);
+    await scene.jobs.counts();
+    expect(await starts(scene, { rate: { jobs: 3, perMs: HOUR_MS } })).toEqual([]);
     await scene.jobs.resume();
     expect(await starts(scene)).toEqual(['a']);
   }));
 
-test('the limits of an idle queue carry over, although it has no old key', () =>
+test('a worker applies the limits of settings that were copied without their jobs', () =>
   withQueue(async (scene) => {
     const settings = { rate: { jobs: 1, perMs: HOUR_MS } };
     await store(scene.clerk, { 'control/settings': { settings } });

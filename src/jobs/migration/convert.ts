@@ -1,15 +1,8 @@
-import { JOB_LIMITS, type JobMove, MOVES, type RestoreJob } from '../../api/index.ts';
+import { JOB_LIMITS, type RestoreJob } from '../../api/index.ts';
 import type { Condition, Step } from '../../client/index.ts';
 import { queueResultOf } from '../../client/internal.ts';
 import { hasCode, segment, warn } from '../../work/index.ts';
-import {
-  idBytes,
-  idOf,
-  ifReadable,
-  type QueueSettings,
-  settingsOf,
-  textIn,
-} from '../format/index.ts';
+import { idBytes, idOf, textIn } from '../format/index.ts';
 import { readStep } from '../records/access.ts';
 import { QUEUE_LIMITS } from '../records/limits.ts';
 import { movesOn, useReserve } from '../records/writes.ts';
@@ -27,6 +20,7 @@ import {
   STATUSES,
 } from './old-format.ts';
 import { type OldKey, type OldKeys, type OldRow, runsOf, STEPS_MAX } from './old-keys.ts';
+import { STARTS_KEY, startsOf } from './old-rate.ts';
 
 /*
  * Turns the old keys of a sealed queue into moves. Each page is one transaction, which deletes its
@@ -255,44 +249,23 @@ async function planStatuses({ store, calls }: OldKeys, rows: readonly OldRow[]):
   return await Promise.all(shares);
 }
 
-/** Carries over the pause, the limits, and the starts that count against the rate. */
+/** Carries over the pause. The recent starts wait for a worker, because only that knows the rate. */
 async function finish(queue: OldKeys): Promise<boolean> {
   const { store, keys, calls, pass } = queue;
   const paths = ['control/paused', 'control/rate', 'control/offset', CONVERSION_KEY];
   const rows = await queue.rows(paths.map((path) => ({ path, run: path })));
-  const valueAt = (path: string) => rows.find((row) => row.path === path)?.value ?? null;
-  const limits = await limitsOf(queue);
-  const moves: JobMove[] = limits.moves;
-  if (valueAt('control/paused') !== null) moves.push({ type: 'pause', isPaused: true });
-  const { takes } = fieldsIn<{ takes: [wallMs: number, jobs: number][] }>(valueAt('control/rate'));
-  const sinceMs = Date.now() - (limits.settings.rate?.perMs ?? 0);
-  const starts = (takes ?? []).reduce((sum, [ms, jobs]) => sum + (ms > sinceMs ? jobs : 0), 0);
-  for (let left = Math.min(starts, JOB_LIMITS.movesMax - 10); left > 0; left--)
-    moves.push(MOVES.book);
-  const fences = rows.map(({ path, readAt }) => ({
-    key: keys.root + path,
-    unchangedSince: readAt,
-  }));
-  const deletions = rows.map(({ path }) => ({ delete: keys.root + path }));
-  const success = [useReserve(keys), movesOn(keys, moves), ...deletions];
-  if (!(await store.txn({ compares: [pass, limits.fence, ...fences], success }, calls)).succeeded)
-    return false;
+  const compares: Condition[] = [pass];
+  const success = [useReserve(keys)];
+  for (const row of rows) {
+    const { path, readAt, lease } = row;
+    compares.push({ key: keys.root + path, unchangedSince: readAt });
+    success.push({ delete: keys.root + path });
+    if (path === 'control/paused') success.push(movesOn(keys, [{ type: 'pause', isPaused: true }]));
+    if (path === 'control/rate')
+      success.push({ put: keys.root + STARTS_KEY, value: startsOf(row), ...(lease && { lease }) });
+  }
+  if (!(await store.txn({ compares, success }, calls)).succeeded) return false;
   // This move finds no old key, and so spares all later ones that search.
   await seal(queue);
   return true;
-}
-
-/** The move that gives a queue the limits of its settings, if they differ. */
-export async function limitsOf({ store, keys, calls, pass }: OldKeys) {
-  const success = [{ range: keys.settings }, readStep(keys, {})];
-  const { results } = await store.txn({ compares: [pass], success }, { ...calls, as: 'text' });
-  const [entry] = results[0]?.type === 'range' ? results[0].entries : [];
-  const settings: QueueSettings = (entry && ifReadable(() => settingsOf(keys, entry))) ?? {};
-  const { globalConcurrency: concurrency = 0, rate } = settings;
-  const [rateJobs, ratePerMs] = [rate?.jobs ?? 0, rate?.perMs ?? 0];
-  const now = queueResultOf('readJobs', results[1]);
-  const isSame =
-    now.concurrency === concurrency && now.rateJobs === rateJobs && now.ratePerMs === ratePerMs;
-  const moves: JobMove[] = isSame ? [] : [{ type: 'limit', concurrency, rateJobs, ratePerMs }];
-  return { settings, moves, fence: { key: keys.settings, modRevision: entry?.modRevision ?? 0 } };
 }

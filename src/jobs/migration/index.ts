@@ -7,6 +7,7 @@
  *   convert.ts     replaces old keys by moves, page by page
  *   old-keys.ts    reads those keys
  *   old-format.ts  translates their values
+ *   old-rate.ts    counts the old starts against the rate
  *   old-changes.ts gives a listener the changes from before the conversion
  *   carried.ts     takes in the jobs of a copy
  */

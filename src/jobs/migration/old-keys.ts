@@ -25,6 +25,7 @@ export interface OldKey {
 export interface OldRow extends OldKey {
   readonly value: string;
   readonly lease: bigint | undefined;
+  readonly version: number;
   /** That of its read. */
   readonly readAt: number;
 }
@@ -122,11 +123,18 @@ export class OldKeys {
     let run = 0;
     for (const result of results) {
       run++;
-      for (const { key, value, lease } of result.type === 'range' ? result.entries : []) {
+      for (const { key, value, ...entry } of result.type === 'range' ? result.entries : []) {
         const path = DECODER.decode(key.subarray(utf8Bytes(this.keys.root).length));
         if (!isOldValue(folderOf(path), value)) run++;
         else
-          rows.push({ path, run: `${run}`, value: DECODER.decode(value), lease, readAt: revision });
+          rows.push({
+            path,
+            run: `${run}`,
+            value: DECODER.decode(value),
+            lease: entry.lease,
+            version: entry.version,
+            readAt: revision,
+          });
       }
     }
     return rows;

@@ -6,9 +6,9 @@ import { sharedTimeLimit } from '../../lib/index.ts';
 import { contextOf, hasCode, perClerk, type RecipeContext, warn } from '../../work/index.ts';
 import type { Keys } from '../format/index.ts';
 import { Access, callsOf, NAMES_IN_MEMORY_MAX, type QueueStore } from '../records/access.ts';
-import { movesOn, useReserve } from '../records/writes.ts';
-import { convert, limitsOf, seal } from './convert.ts';
+import { convert, seal } from './convert.ts';
 import { OldKeys } from './old-keys.ts';
+import { firstWriteOf, type Rate } from './old-rate.ts';
 import { explainUnconverted, isUnconverted, missingStepOf, refusedQueueOf } from './refusals.ts';
 
 /* Decides when a program converts a queue, and lets its calls wait for that. */
@@ -22,6 +22,13 @@ const REFUSALS_MAX = 10;
 
 /** The calls that wait for a conversion. They go on in the order of their tickets. */
 type Waiting = { readonly ticket: number; readonly turn: PromiseWithResolvers<void> }[];
+
+interface OpenOptions extends CallOptions {
+  /** For a worker, which waits for the missing steps, and seals also an empty queue. */
+  readonly waits?: boolean;
+  /** The option of that worker. */
+  readonly rate?: Rate | undefined;
+}
 
 /** The maps have the namespace and the root of a queue as their key. */
 const stateOf = perClerk(() => ({
@@ -133,18 +140,18 @@ export async function convertQueue(
 
 /**
  * Makes sure that a queue accepts moves, where `converting` cannot repeat them. Null if this clerk
- * has recently seen that. A worker `waits` for the missing steps, and seals also an empty queue.
+ * has recently seen that.
  */
 export function openQueue(
   context: RecipeContext,
   keys: Keys,
-  { waits = false, ...calls }: CallOptions & { readonly waits?: boolean },
+  { waits = false, rate, ...calls }: OpenOptions,
 ): Promise<void> | null {
   const { seenMs } = stateOf(context);
   const [name, nowMs] = [nameOf(context, keys), context.clock.nowMs()];
   if (!waits && nowMs - (seenMs.get(name) ?? -Infinity) < KNOWN_MS) return null;
   const queue = new Access(converting(context.clerk, keys), keys, calls);
-  const opening = waits ? openForWork(context, queue) : queue.look({ statusOnly: true });
+  const opening = waits ? openForWork(context, queue, rate) : queue.look({ statusOnly: true });
   // A user who may only write the queue cannot convert it either. Its write then tells more.
   const tolerate = (error: unknown) =>
     !waits && hasCode(error, 'PERMISSION_DENIED') ? null : Promise.reject(error);
@@ -154,16 +161,17 @@ export function openQueue(
   });
 }
 
-async function openForWork({ clerk, clock }: RecipeContext, queue: Access): Promise<void> {
-  const { keys, calls } = queue;
+async function openForWork(
+  { clock }: RecipeContext,
+  queue: Access,
+  rate: Rate | undefined,
+): Promise<void> {
+  const { calls } = queue;
   for (let pauses = 0; ;) {
     try {
       // A refused read leaves nothing in the log.
       await queue.look({ statusOnly: true });
-      // An idle queue of 0.9.0 has no old key, but it may have limits in its settings.
-      const { moves, fence } = await limitsOf(new OldKeys(clerk, keys, calls));
-      const success = [useReserve(keys), movesOn(keys, moves)];
-      if ((await queue.store.txn({ compares: [fence], success }, calls)).succeeded) return;
+      if ((await queue.store.txn(await firstWriteOf(queue, rate), calls)).succeeded) return;
     } catch (error) {
       const step = missingStepOf(error);
       if (step === null || step === 'convert') throw error;

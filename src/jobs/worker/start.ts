@@ -88,7 +88,8 @@ async function work(setup: WorkerSetup, handle: WorkerHandle): Promise<void> {
   while (!isStopped()) {
     let key: LeasedKey | null = null;
     try {
-      const opening = openQueue(setup, keys, { ...withoutTimeout(signal), waits: true });
+      const rate = options.rate ?? undefined;
+      const opening = openQueue(setup, keys, { ...withoutTimeout(signal), waits: true, rate });
       if (opening !== null) await warnIfUnreachable(setup, opening);
       const lease = await whenThereIsRoom(setup, keys.what, signal, () =>
         warnIfUnreachable(setup, clerk.lease({ ttlMs, ...withoutTimeout(signal) })),

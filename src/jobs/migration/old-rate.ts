@@ -1,0 +1,74 @@
+import { JOB_LIMITS, type JobMove, MOVES } from '../../api/index.ts';
+import type { TxnRequest } from '../../client/index.ts';
+import { ifReadable, type QueueSettings, settingsOf } from '../format/index.ts';
+import type { Access } from '../records/access.ts';
+import { movesOn, useReserve } from '../records/writes.ts';
+import { fieldsIn } from './old-format.ts';
+import type { OldRow } from './old-keys.ts';
+
+/*
+ * Up to 0.9.0, a queue stored its recent starts, but only its workers knew the rate. So the converter
+ * keeps those starts on their lease, and the first worker with a rate books them. Otherwise an upgrade
+ * would allow a whole period's starts again.
+ */
+
+export const STARTS_KEY = 'control/starts';
+
+/** The other moves of that transaction need room too. */
+const BOOKED_MAX = JOB_LIMITS.movesMax - 10;
+
+export type Rate = NonNullable<QueueSettings['rate']>;
+
+interface Starts {
+  readonly takes: readonly (readonly [wallMs: number, jobs: number])[];
+  /** The first two takes are `[version, size]` and `[wallMs, reserved]`. Each version used `size`. */
+  readonly hasBlock: true;
+}
+
+function takesIn(value: string | null): Starts['takes'] {
+  const { takes } = fieldsIn<Starts>(value);
+  return Array.isArray(takes) ? takes.filter(Array.isArray).map(([ms, jobs]) => [ms, jobs]) : [];
+}
+
+/** The value of `STARTS_KEY` for the old key `control/rate`. */
+export function startsOf({ value, version }: OldRow): string {
+  const all = takesIn(value);
+  if (!fieldsIn<Starts>(value).hasBlock) return JSON.stringify({ v: 1, takes: all });
+  const [[base, size] = [0, 0], [lastMs, reserved] = [0, 0], ...rest] = all;
+  // An import resets the version.
+  const used = version <= base ? reserved : Math.min(reserved, (version - base) * size);
+  return JSON.stringify({ v: 1, takes: [...rest, [lastMs, used]] });
+}
+
+/**
+ * A worker's first write, which seals its namespace. It books the old starts. It also applies the
+ * limits of the settings, because a tool may have copied only that key. `own` is the worker's option.
+ */
+export async function firstWriteOf(queue: Access, own: Rate | undefined): Promise<TxnRequest> {
+  const { keys } = queue;
+  const startsKey = keys.root + STARTS_KEY;
+  const [now, stored, starts] = await Promise.all([
+    queue.look(),
+    queue.get(keys.settings),
+    queue.get(startsKey),
+  ]);
+  const settings = stored && ifReadable(() => settingsOf(keys, stored));
+  const rate = (starts && own) ?? settings?.rate;
+  const concurrency = settings?.globalConcurrency ?? 0;
+  const [rateJobs, ratePerMs] = [rate?.jobs ?? 0, rate?.perMs ?? 0];
+  const isSame =
+    now.concurrency === concurrency && now.rateJobs === rateJobs && now.ratePerMs === ratePerMs;
+  const moves: JobMove[] = [];
+  if (!isSame && (settings ?? rate))
+    moves.push({ type: 'limit', concurrency, rateJobs, ratePerMs });
+  const compares = [{ key: keys.settings, modRevision: stored?.modRevision ?? 0 }];
+  if (starts === null || rate === undefined)
+    return { compares, success: [useReserve(keys), movesOn(keys, moves)] };
+  const recent = takesIn(starts.value).filter(([ms]) => ms > Date.now() - ratePerMs);
+  const count = recent.reduce((sum, [, jobs]) => sum + jobs, 0);
+  for (let left = Math.min(count, BOOKED_MAX); left > 0; left--) moves.push(MOVES.book);
+  return {
+    compares: [...compares, { key: startsKey, modRevision: starts.modRevision }],
+    success: [useReserve(keys), movesOn(keys, moves), { delete: startsKey }],
+  };
+}
