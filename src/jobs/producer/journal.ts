@@ -166,7 +166,7 @@ class Feed {
     opening
       .then((watch) => this.#follow(watch))
       .catch((error: unknown) => {
-        if (!hasCode(error, 'COMPACTED')) this.failure = { error };
+        if (!this.hasEnded && !hasCode(error, 'COMPACTED')) this.failure = { error };
       })
       // A closed clerk ends a watch without an error. The next read then throws.
       .finally(() => this.#end());

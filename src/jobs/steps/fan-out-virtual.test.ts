@@ -165,7 +165,7 @@ test('a parent that has lost its job adds no more children', () =>
   withJob(async (scene) => {
     const parts = partsOf(scene);
     scene.work((_, run) => values(run, upTo(500)), quiet);
-    for await (const _ of await scene.clerk.watch({ prefix: 'queue/parts/id/' })) break;
+    for await (const _ of await scene.clerk.watch('queue/parts/id/%journal')) break;
     await scene.clerk.delete('queue/q/control/queue');
     const { ready } = await parts.counts();
     await wait(1_000);

@@ -178,7 +178,7 @@ test.each([
 
 test('a job does not begin if its old offer has moved on', async () => {
   const { clerk, context, jobs, keys } = await queueScene(newClerk());
-  await clerk.put(keys.workers + context.worker, '');
+  await clerk.put(keys.workers + context.worker, encode({ holder: 'w' }));
   beforeTxn(clerk, () => jobs.cancel('a'), 'report');
   const offer = await new JobFetcher(context, context.signal).awaitOffer(1, context.signal);
   expect(offer.jobs).toEqual([]);

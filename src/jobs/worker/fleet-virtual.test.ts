@@ -50,6 +50,8 @@ function withFleet<T>(use: (fleet: Fleet) => Promise<T>): Promise<T> {
     const connect = (channels: ChannelFactory) =>
       createClerk({ endpoints }, { clock, random, channels });
     await using clerk = await connect(cluster.channels());
+    // The first entry gives the machine its feature level.
+    await clerk.put('first', '');
     const all: Process[] = [];
     const startOne = async (handler: JobHandler, options?: (own: Clerk) => WorkOptions) => {
       const [channels, stopping] = [new FaultyChannels(cluster.channels()), new AbortController()];
@@ -198,7 +200,9 @@ slow('callers of result share a watch, and each gets its own end', () =>
       jobs.result(id, n === last ? { signal: leaving.signal } : {}).catch(({ code }) => code),
     );
     await wait(100);
-    const polls = backend.queries.filter(({ type }) => type === 'changes');
+    const polls = backend.queries.filter(
+      (query) => query.type === 'changes' && query.from !== null,
+    );
     expect(polls).toHaveLength(OWN_WATCHES_MAX + 1);
     leaving.abort({ code: 'left' });
     await jobs.cancel(ids[last - 1] ?? '');
