@@ -23,6 +23,7 @@ import {
   checkRecipeRows,
   ImportedQueues,
   passesOf,
+  type RecipeCheck,
   type RecipeFlags,
   recipesOption,
   rowsOf,
@@ -50,6 +51,7 @@ interface Job {
   readonly calls: CallOptions;
   readonly report: Report;
   readonly isDryRun: boolean;
+  readonly check: RecipeCheck | null;
 }
 
 interface Outcome {
@@ -97,9 +99,10 @@ async function importFrom(file: string, given: string | null, flags: ImportFlags
     for (const note of notes) host.err(`note: ${note}`);
     await read(flags, host, async (clerk, calls) => {
       const report = new Report(host, flags.writeOut, { listsAll: true });
-      const job = { clerk, calls, report, isDryRun };
       const isChecked = hasRecipes && flags.recipes === undefined;
-      for (const root of isChecked ? await checkRecipeRows(clerk, rows(), calls) : []) {
+      const check = isChecked ? await checkRecipeRows(clerk, rows(), calls) : null;
+      const job = { clerk, calls, report, isDryRun, check };
+      for (const root of check?.filled ?? []) {
         host.err(`note: all jobs in ${safeJson(root)} will run, even if they ran after the export`);
       }
       if (!isDryRun) for (const row of samples) await tryWithoutEffect(job, row);
@@ -168,7 +171,9 @@ async function importRows(job: Job, rows: AsyncIterable<Row>): Promise<Outcome> 
     for await (const batch of batchesOf(rows)) {
       const keys = batch.map(({ key }) => key);
       const current = await currentEntries(clerk, keys, calls);
-      const changes = batch.flatMap((row, at) => changeOf(row, current[at] ?? null));
+      const changes = batch.flatMap((row, at) =>
+        job.check?.isImported(row) ? [] : changeOf(row, current[at] ?? null),
+      );
       await writing;
       if (outcome.failure !== null) break;
       outcome.unchanged += batch.length - changes.length;

@@ -1,5 +1,5 @@
 import { Option } from 'commander';
-import { CARRIED_FOLDER, isOldValue, ownerKeyOf, placesOf } from '../../api/index.ts';
+import { CARRIED_FOLDER, isOldValue, placesOf } from '../../api/index.ts';
 import { type Clerk, type Condition, KvError } from '../../client/index.ts';
 import { parseKey } from '../../jobs/format/index.ts';
 import {
@@ -16,6 +16,7 @@ import type { CallOptions } from '../client-command.ts';
 import { CliError, EXIT, reasonOf } from '../exit.ts';
 import type { Row } from '../formats/row.ts';
 import { currentEntries } from './current.ts';
+import { ImportedJobs } from './imported-jobs.ts';
 import { briefKey, safeJson } from './shown.ts';
 
 export interface RecipeFlags {
@@ -45,60 +46,62 @@ function textOf(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString();
 }
 
+/** The result of `checkRecipeRows`. */
+export interface RecipeCheck {
+  /** The roots of the queues that the file fills. */
+  readonly filled: readonly string[];
+  /** True for a carried job that an earlier import has put into its queue. */
+  isImported(row: Row): boolean;
+}
+
 /**
  * A file may fill an unused queue, also in several attempts. It must not mix with its other
- * keys, or replace a recipe's newer record. Returns the roots of the queues that it fills.
- * @throws CliError otherwise; KvError as a read.
+ * keys, or replace a recipe's newer record.
+ * @throws CliError otherwise; Fault; KvError as a read.
  */
 export async function checkRecipeRows(
   clerk: Clerk,
   rows: AsyncIterable<Row>,
   calls: CallOptions,
-): Promise<string[]> {
+): Promise<RecipeCheck> {
   const equalKeys = new Map<string, number>();
-  const filled = new Map<string, Keys>();
+  const missing = new Map<string, { keys: Keys; first: Row; last: Row }>();
+  const jobs = new Map<string, ImportedJobs>();
+  const jobsOf = (keys: Keys): ImportedJobs =>
+    jobs.getOrInsertComputed(keys.root, () => new ImportedJobs(clerk, keys, calls));
   for await (const batch of batchesOf(rowsOf('recipes', rows))) {
     const current = await currentEntries(
       clerk,
       batch.map(({ key }) => key),
       calls,
     );
+    const queues = new Map<string, Keys>();
     for (const [at, row] of batch.entries()) {
       const [keys, now] = [queueOf(row), current[at] ?? null];
       if (now !== null && !equalBytes(now.value, row.value)) {
         throw refusal(`a recipe has another value in ${briefKey(row.key)}`);
       }
       if (keys === null || keys.settings === textOf(row.key)) continue;
-      if (now === null) filled.set(keys.root, keys);
+      queues.set(keys.root, keys);
+      if (now === null) missing.getOrInsert(keys.root, { keys, first: row, last: row }).last = row;
       else equalKeys.set(keys.root, (equalKeys.get(keys.root) ?? 0) + 1);
     }
+    for (const keys of queues.values()) await jobsOf(keys).find(batch);
   }
-  for (const [prefix, keys] of filled) {
+  const isImported = (row: Row): boolean => jobs.get(queueOf(row)?.root ?? '')?.has(row) === true;
+  const filled: string[] = [];
+  for (const [prefix, { keys, first, last }] of missing) {
+    if (isImported(first) && isImported(last)) continue;
     const queue = new Access(clerk, keys, calls);
-    const lasting = await lastingKeysOf(queue);
-    if ((await queue.count({ prefix })) === lasting + (equalKeys.get(prefix) ?? 0)) continue;
-    throw refusal(`the queue in ${JSON.stringify(prefix)} has workers or other jobs`);
+    const others = await jobsOf(keys).countOthers();
+    // An unused queue may have settings, an owner key and a journal.
+    const owned = others === 0 ? 1 + (await queue.count(keys.journal)) : 0;
+    const known = (await queue.count(keys.settings)) + owned + (equalKeys.get(prefix) ?? 0);
+    if ((await queue.count({ prefix })) !== known)
+      throw refusal(`the queue in ${JSON.stringify(prefix)} has workers or other jobs`);
+    filled.push(prefix);
   }
-  return [...filled.keys()];
-}
-
-/** The number of keys that an unused queue has. With limits or a pause, it has an owner key. */
-async function lastingKeysOf(queue: Access): Promise<number> {
-  const { settings, journal, rootBytes } = queue.keys;
-  const own = await queue.count(settings);
-  if ((await queue.count(ownerKeyOf(rootBytes))) === 0) return own;
-  const hasJobs = await queue.look().then(
-    ({ counts }) => counts.some((count) => count > 0),
-    // An earlier attempt has written keys, and its conversion has added no job yet.
-    async (error: unknown) =>
-      isUnconverted(error) ? await hasConvertedJobs(queue) : Promise.reject(error),
-  );
-  return hasJobs ? own : own + 1 + (await queue.count(journal));
-}
-
-/** Only a move of a job writes the journal. */
-async function hasConvertedJobs(queue: Access): Promise<boolean> {
-  return (await queue.count(queue.keys.journal)) > 0;
+  return { filled, isImported };
 }
 
 /** True if the row's queue must be converted after the import. */

@@ -131,7 +131,74 @@ test('an export leaves out a running once and a worker, but no lookalike', async
   const exported = String(await jobs.result('a'));
   stop.abort();
   await worker;
-  expect(exported.match(/once\/pay|worker\/\w+|taken\//g)).toEqual(['worker/ann', 'taken/']);
+  const names = exported.match(/once\/pay|worker\/\w+|carried\/|control\/queue|%journal/g);
+  expect(names).toEqual(['worker/ann', 'carried/']);
+});
+
+test('each export of a busy queue has every job either pending or committed', async () => {
+  const { clerk, quorate } = await openCluster();
+  const ids = Array.from({ length: 300 }, (_, n) => `${n}`);
+  const work = async (prefix: string, onJob?: (id: string) => unknown): Promise<void> => {
+    const [own, stop] = [clerk.within(prefix), new AbortController()];
+    const working = queue(own, 'q').work(
+      async ({ id }, { step, tx }) => {
+        await step('first', ({ tx }) => tx.increment('steps'));
+        await onJob?.(id);
+        tx.increment('ends');
+      },
+      { concurrency: 8, signal: stop.signal },
+    );
+    await expect.poll(() => own.get('ends'), { timeout: 60_000 }).toBe('300');
+    stop.abort();
+    await working;
+    expect(await own.get('steps')).toBe('300');
+  };
+  await Promise.all(ids.map((id) => queue(clerk.within('old/'), 'q').add(null, { id })));
+  const files: string[] = [];
+  await work(
+    'old/',
+    async (id) => id.endsWith('50') && files.push((await quorate('export old/')).out),
+  );
+  expect(files).toHaveLength(3);
+  for (const [n, file] of files.entries()) {
+    expect((await quorate(`import - copy${n}/`, file)).code).toBe(0);
+    await work(`copy${n}/`);
+  }
+});
+
+test('an export that would lack jobs is refused, unless it leaves out the queues', async () => {
+  const { clerk, quorate } = await openCluster();
+  await queue(clerk, 'q').add(null);
+  const { revision } = await clerk.put('k', '');
+  for (const line of [`export '' --rev ${revision}`, 'export queue/q/control/']) {
+    expect(await quorate(line)).toMatchObject({ code: 1, err: has('--without-queues') });
+    expect((await quorate(`${line} --without-queues`)).out).not.toContain('"key":"queue/');
+  }
+});
+
+test('a user exports the jobs of its own prefix, and no others', async () => {
+  const { member, clerk, quorate } = await openCluster();
+  for (const prefix of ['ann/', 'bob/']) await queue(clerk.within(prefix), 'q').add(null);
+  await member.enableLogins();
+  const run = (line: string, input?: string) => quorate(`${line} --user ann:secret`, input);
+  expect(await run('export bob/')).toMatchObject({ code: 1, out: '', err: has('denied') });
+  const imported = await run('import - ann/copy/', (await run('export ann/')).out);
+  expect(imported).toMatchObject({ code: 0, out: has('Created 1 key') });
+});
+
+test('an import refuses a queue whose imported job has run, and a damaged job', async () => {
+  const { clerk, quorate } = await openCluster();
+  await Promise.all(['a', 'b'].map((id) => queue(clerk.within('old/'), 'q').add(null, { id })));
+  const file = (await quorate('export old/')).out;
+  const damaged = await quorate(
+    'import - new/',
+    JSON.stringify({ key: 'queue/q/control/carried/1', value: '{"carried":1}' }),
+  );
+  expect(damaged.err).toMatch(/line 1.*damaged.*nothing was written/);
+  await quorate('import - new/', file);
+  const stop = new AbortController();
+  await queue(clerk.within('new/'), 'q').work(() => stop.abort(), { signal: stop.signal });
+  expect(await quorate('import - new/', file)).toMatchObject({ code: 1, err: has('other jobs') });
 });
 
 test.each([
