@@ -35,8 +35,7 @@ export async function quorate({ urls, dist, prefetch }, clerks = []) {
     add: (data, group) => jobs.add(data, group === undefined ? {} : { group }),
     work(concurrency, onJob) {
       const stop = new AbortController();
-      const quick = prefetch && { prefetch, takeOwnJobs: true };
-      const options = { concurrency, signal: stop.signal, ...quick };
+      const options = { concurrency, signal: stop.signal, prefetch };
       const working = jobs.work(() => onJob(), options);
       return () => {
         stop.abort();
@@ -48,16 +47,9 @@ export async function quorate({ urls, dist, prefetch }, clerks = []) {
       return ready + waiting + delayed + running + failed;
     },
     async remove() {
-      for (;;) {
-        const { entries, revision } = await clerk.range(
-          { prefix: 'queue/bench/id/' },
-          { limit: 1 },
-        );
-        const lease = entries[0]?.lease;
-        if (lease === undefined)
-          return await post(urls[0] ?? '', 'kv/compaction', { revision, physical: true });
-        await clerk.leases.revoke(lease);
-      }
+      await jobs.clear('done');
+      const { revision } = await clerk.range('any');
+      return await post(urls[0] ?? '', 'kv/compaction', { revision, physical: true });
     },
   };
 }
