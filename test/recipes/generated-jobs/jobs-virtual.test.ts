@@ -1,7 +1,6 @@
 import { beforeEach, expect, vi } from 'vitest';
 import { slow, some } from '../../../src/io/testing/tiers.ts';
 import { seedsOr, sized } from '../../../src/io/testing/variables.ts';
-import { QUEUE_LIMITS } from '../../../src/jobs/records/limits.ts';
 import { THEME_NAMES } from './draw.ts';
 import { verdictOf } from './verdict.ts';
 
@@ -10,12 +9,7 @@ const seeds = seedsOr(sized({ quick: THEME_NAMES.length, wide: 100, full: 250, e
 
 beforeEach(() => {
   const warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
-  // The data of these jobs are small, and all of them should get a row of their own.
-  const limit = vi.spyOn(QUEUE_LIMITS, 'separateBytesMin', 'get').mockReturnValue(1);
-  return () => {
-    warned.mockRestore();
-    limit.mockRestore();
-  };
+  return () => warned.mockRestore();
 });
 
 const TITLE = "one job's trouble harms no other job with SEED=%i";

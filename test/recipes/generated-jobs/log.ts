@@ -1,5 +1,4 @@
 import type { JobDetails, QueueSummary } from '../../../src/recipes/index.ts';
-import type { ObservedMove } from './observed-moves.ts';
 
 /*
  * Everything that a user could have observed: what the handlers did, and what the public methods
@@ -92,7 +91,6 @@ export class Log {
   /** The commits of the schedule's jobs, by their due time since the first one. */
   readonly ticks = new Map<number, number>();
   /** The history of the queue's keys. */
-  moves: readonly ObservedMove[] = [];
   /** The last workers were stopped after this time. */
   idleMs = Infinity;
   /** The time in which the store stood still. */

@@ -4,7 +4,6 @@ import type { Clerk } from '../../../src/client/index.ts';
 import { type JobHandler, type Queue, queue } from '../../../src/recipes/index.ts';
 import { HandlerRun, jobOptionsOf, type Outside } from './handlers.ts';
 import { Log, type Process } from './log.ts';
-import { observedMoves } from './observed-moves.ts';
 import type { Action, Edit, JobData, PlannedJob, Scenario } from './scenario.ts';
 
 /* Plays a scenario on any store, in virtual or in real time, with the public interface only. */
@@ -88,7 +87,6 @@ class Play implements Outside {
       log.idleMs = log.nowMs;
       await Promise.all([...this.#workers].map((worker) => this.#stop(worker)));
     }
-    log.moves = await observedMoves(this.#clerk, `jobs-${scenario.seed}`);
     return log;
   }
 

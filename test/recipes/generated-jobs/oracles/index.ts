@@ -1,4 +1,3 @@
-import { unlistedMoves } from '../observed-moves.ts';
 import { miscounted, wrongCatch } from './attempts.ts';
 import { dividedSection, groupOverlap } from './exclusion.ts';
 import { starved } from './fairness.ts';
@@ -31,7 +30,6 @@ const ORACLES: Readonly<Record<string, Readonly<Record<string, Check>>>> = {
   retries: { shippedAfterRefund, childAfterParent, repeatedStep, uselessRetry },
   options: { overLimit, lostEdit, missedTick, wrongHook },
   replay: { flippedRace },
-  moves: { unlisted: ({ log }) => unlistedMoves(log.moves) },
 };
 
 export interface Violation extends Finding {

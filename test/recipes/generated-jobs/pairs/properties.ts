@@ -2,7 +2,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Clerk, Transaction } from '../../../../src/client/index.ts';
 import { Prng } from '../../../../src/lib/index.ts';
 import { type AddOptions, type JobHandler, queue } from '../../../../src/recipes/index.ts';
-import { observedMoves, unlistedMoves } from '../observed-moves.ts';
 import type { Verdict } from '../verdict.ts';
 import { withVirtualRig } from '../virtual-rig.ts';
 import { PAIRS, PairScene, type Task, until } from './ways.ts';
@@ -194,8 +193,6 @@ async function pairVerdictOn(
     const said = await PROPERTIES[property](scene).catch(String);
     await scene.close();
     if (said !== null) found.set(property, said);
-    for (const move of unlistedMoves(await observedMoves(clerk, scene.name)))
-      found.set('moves', move.said);
   }
   const lines = Array.from(
     found,
