@@ -48,7 +48,7 @@ export function ownerKeyOf(root: Uint8Array): Uint8Array {
   return briefConcat(root, OWNER);
 }
 
-/** Null for any other key. Each put and each deletion asks, so most keys leave at their last byte. */
+/** Null for any other key. Each put and deletion asks, so most keys leave at their last byte. */
 export function rootOfOwnerKey(key: Uint8Array): Uint8Array | null {
   const length = key.length - OWNER.length;
   if (length <= 0) return null;
