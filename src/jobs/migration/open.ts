@@ -19,6 +19,7 @@ const PAUSE = { firstMs: 50, maxMs: 2_000 };
 const KNOWN_MS = 5 * 60_000;
 /** One transaction can have several queues. More refusals show a key that no converter removes. */
 const REFUSALS_MAX = 10;
+const LEVEL_LOOKS = 4;
 
 /** The calls that wait for a conversion. They go on in the order of their tickets. */
 type Waiting = { readonly ticket: number; readonly turn: PromiseWithResolvers<void> }[];
@@ -56,6 +57,11 @@ export function converting(clerk: Clerk, keys: Keys): QueueStore {
         return await clerk.txn(request, refused === null ? options : rest());
       } catch (error) {
         if (!isUnconverted(error)) throw error;
+        // A new cluster raises its level a moment after its first election.
+        if (missingStepOf(error) === 'upgrade' && refusals < LEVEL_LOOKS) {
+          await sleep(context.clock, backoffMs(refusals, PAUSE), options.signal);
+          continue;
+        }
         const isFinal = missingStepOf(error) !== 'convert' || refusals === REFUSALS_MAX;
         if (isFinal || hasCode(error.cause, 'PERMISSION_DENIED'))
           throw explainUnconverted(keys, error);

@@ -13,6 +13,7 @@ import {
 } from '../format/index.ts';
 import { converting, openQueue } from '../migration/index.ts';
 import { Access, callsOf, type QueueStore, withinLimit } from '../records/access.ts';
+import { ROW_BYTES } from '../records/depth.ts';
 import { storedJson } from '../records/limits.ts';
 import { countAdd } from '../records/metrics.ts';
 import type { Kept } from '../records/settings.ts';
@@ -243,7 +244,8 @@ function otherGroupError(keys: Keys, id: string): KvError {
 }
 
 function charactersOf({ id, key, group, deduplication, body, data }: AddJob): number {
-  return id.length + key.length + group.length + deduplication.length + body.length + data.length;
+  const names = id.length + key.length + group.length + deduplication.length;
+  return ROW_BYTES + names + body.length + data.length;
 }
 
 /** A job's `key`. It begins with the time, so that jobs which wait for room go by their age. */

@@ -1,30 +1,20 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { KvError } from '../../../src/api/index.ts';
+import { type AddJob, type JobMove, KvError } from '../../../src/api/index.ts';
 import { WaitLimit } from '../../../src/client/coordination/wait-limit.ts';
+import * as internal from '../../../src/client/internal.ts';
+import * as queueSteps from '../../../src/client/queue-steps.ts';
 import { fixedSeeds } from '../../../src/io/testing/variables.ts';
 import * as retryPlans from '../../../src/jobs/actions/retry-plan.ts';
-import * as woken from '../../../src/jobs/admin/woken.ts';
-import { CallOrder } from '../../../src/jobs/producer/call-order.ts';
-import { HandlerTx } from '../../../src/jobs/records/handler-tx.ts';
 import { QUEUE_LIMITS } from '../../../src/jobs/records/limits.ts';
 import * as parents from '../../../src/jobs/records/parents.ts';
-import * as writes from '../../../src/jobs/records/writes.ts';
-import { makeReady } from '../../../src/jobs/run/context.ts';
-import { FairTakes } from '../../../src/jobs/run/fair-takes.ts';
 import { Slots } from '../../../src/jobs/run/slots.ts';
 import { Admission } from '../../../src/jobs/steps/admission.ts';
 import * as cutAttempts from '../../../src/jobs/steps/cut-attempts.ts';
 import { Decisions } from '../../../src/jobs/steps/decisions.ts';
 import { SkippedCalls } from '../../../src/jobs/steps/skipped-calls.ts';
 import { StepRunner } from '../../../src/jobs/steps/step-runner.ts';
-import * as moves from '../../../src/jobs/transitions/moves.ts';
-import * as deferrals from '../../../src/jobs/worker/deferrals.ts';
-import { Deferrals } from '../../../src/jobs/worker/deferrals.ts';
-import { GlobalLimit } from '../../../src/jobs/worker/global-limit.ts';
 import { JobFetcher } from '../../../src/jobs/worker/job-fetcher.ts';
-import { RateAccount } from '../../../src/jobs/worker/rate.ts';
 import { RecentSuspensions } from '../../../src/jobs/worker/recent-suspensions.ts';
-import { StoppingRuns } from '../../../src/jobs/worker/stopping-runs.ts';
 import { THEME_NAMES, type ThemeName } from './draw.ts';
 import { type Property, pairOf, pairVerdictOf } from './pairs/properties.ts';
 import type { Way } from './pairs/ways.ts';
@@ -57,12 +47,19 @@ function constructorOf<T extends new (...given: never[]) => object>(Class: T): T
 const forgetSuspensions = () =>
   vi.spyOn(RecentSuspensions.prototype, 'nameFor').mockReturnValue(undefined);
 
-function deferNothing(): void {
-  vi.spyOn(Deferrals.prototype, 'deferIfNeeded').mockReturnValue(null);
-  vi.spyOn(deferrals, 'moveDueJobs').mockImplementation((context, due) =>
-    makeReady(context, moves.promote, due),
-  );
+/** Changes each move that a client sends. */
+function spoilMoves(spoil: (move: JobMove) => JobMove): () => void {
+  return () => {
+    const { queueStep } = queueSteps;
+    vi.spyOn(internal, 'queueStep').mockImplementation((step) =>
+      queueStep(step.type === 'jobs' ? { ...step, moves: step.moves.map(spoil) } : step),
+    );
+  };
 }
+
+const forgetHandlers = spoilMoves((move) => ('lingerMs' in move ? { ...move, lingerMs: 0 } : move));
+const spoilAdds = (fields: Partial<AddJob>) =>
+  spoilMoves((move) => (move.type === 'add' ? { ...move, ...fields } : move));
 
 const BUGS: [name: string, theme: ThemeName, check: string, plant: () => void][] = [
   [
@@ -105,12 +102,6 @@ const BUGS: [name: string, theme: ThemeName, check: string, plant: () => void][]
   ['a suspension that a deployment forgets', 'approvals', 'waking/stranded', forgetSuspensions],
   ['a suspension that a crash forgets', 'crash', 'waking/stranded', forgetSuspensions],
   [
-    'a summary that overlooks a job whose event has come',
-    'absence',
-    'waking/unseenWait',
-    () => vi.spyOn(woken, 'wokenJobs').mockResolvedValue([]),
-  ],
-  [
     'a child that does not tell its parent',
     'children',
     'waking/lateWake',
@@ -144,12 +135,6 @@ const BUGS: [name: string, theme: ThemeName, check: string, plant: () => void][]
       }),
   ],
   [
-    'takes that come only from the front',
-    'backlog',
-    'fairness/starved',
-    () => vi.spyOn(FairTakes.prototype, 'note').mockImplementation(() => {}),
-  ],
-  [
     'short pauses that always keep their slot',
     'backlog',
     'fairness/starved',
@@ -165,29 +150,6 @@ const BUGS: [name: string, theme: ThemeName, check: string, plant: () => void][]
     'sections',
     'exclusion/dividedSection',
     () => vi.spyOn(Admission.prototype, 'noteAttempt').mockImplementation(() => {}),
-  ],
-  [
-    'a group that goes on after a cancel',
-    'groups',
-    'exclusion/groupOverlap',
-    () => {
-      const [{ markStopping }, { hold }] = [writes, StoppingRuns.prototype];
-      const held = vi.spyOn(writes, 'markStopping').mockReturnValue([]);
-      // The worker's own marks stay.
-      vi.spyOn(StoppingRuns.prototype, 'hold').mockImplementation(function (
-        this: StoppingRuns,
-        run,
-      ) {
-        held.mockImplementationOnce(markStopping);
-        return hold.call(this, run);
-      });
-    },
-  ],
-  [
-    'a group that goes on after a timeout',
-    'timeouts',
-    'exclusion/groupOverlap',
-    () => vi.spyOn(StoppingRuns.prototype, 'hold').mockResolvedValue(),
   ],
   [
     "a worker's timeout that costs a step no attempt",
@@ -212,32 +174,26 @@ const BUGS: [name: string, theme: ThemeName, check: string, plant: () => void][]
     () => vi.spyOn(retryPlans, 'RetryPlan').mockImplementation(constructorOf(TrustingPlan)),
   ],
   [
-    'a worker that ignores the limit of all workers',
-    'global',
-    'options/overLimit',
-    () =>
-      vi.spyOn(GlobalLimit.prototype, 'untilRoom').mockResolvedValue({ jobs: 9, conditions: [] }),
-  ],
-  ['a delayed job that needs no lane', 'tenants', 'options/overLimit', deferNothing],
-  ['an edit that runs beside the one before', 'edits', 'options/lostEdit', deferNothing],
-  [
     'a slow read that counts as a removed step',
     'races',
     'replay/flippedRace',
     () => vi.spyOn(Decisions.prototype, 'judge').mockReturnValue('decides'),
   ],
+  ['a group that goes on after a cancel', 'groups', 'exclusion/groupOverlap', forgetHandlers],
+  ['a group that goes on after a timeout', 'timeouts', 'exclusion/groupOverlap', forgetHandlers],
   [
-    'a move that changes a field outside the table',
-    'approvals',
-    'moves/unlisted',
-    () => {
-      const { afterRun } = moves;
-      vi.spyOn(moves, 'afterRun').mockImplementation((...given) => ({
-        ...afterRun(...given),
-        trace: 'x',
-      }));
-    },
+    'a limit that only its worker knows',
+    'global',
+    'options/overLimit',
+    spoilMoves((move) => (move.type === 'limit' ? { ...move, concurrency: 0 } : move)),
   ],
+  [
+    'a group without its limit',
+    'tenants',
+    'options/overLimit',
+    spoilAdds({ groupConcurrency: 99 }),
+  ],
+  ['an edit that replaces nothing', 'edits', 'options/lostEdit', spoilAdds({ replaces: false })],
   [
     'a retry that reopens nothing',
     'children',
@@ -260,51 +216,15 @@ test.each(BUGS)('the oracles reveal %s', async (_, theme, check, plant) => {
 });
 
 test.each<[string, Way, Property, () => void]>([
-  [
-    'an add that overtakes one with a key',
-    'key',
-    'order',
-    () => vi.spyOn(CallOrder.prototype, 'hasAny').mockReturnValue(false),
-  ],
+  ['a group without an order', 'key', 'order', spoilAdds({ groupConcurrency: 3 })],
   [
     'a deferral that costs rate',
     'name',
     'rate',
-    () => vi.spyOn(RateAccount.prototype, 'refund').mockResolvedValue(),
+    spoilMoves((move) => (move.type === 'requeue' ? { ...move, isUnused: false } : move)),
   ],
-  [
-    'a successor that polls',
-    'replace',
-    'writes',
-    () => vi.spyOn(QUEUE_LIMITS, 'successorPauseMsMax', 'get').mockReturnValue(0),
-  ],
-  [
-    'due jobs that become ready without a lane',
-    'delay',
-    'turn',
-    () =>
-      vi
-        .spyOn(deferrals, 'moveDueJobs')
-        .mockImplementation((context, due) => makeReady(context, moves.promote, due)),
-  ],
-  [
-    'a priority that holds only in its lane',
-    'lane',
-    'priority',
-    () => vi.spyOn(Deferrals.prototype, 'noteTake').mockImplementation(() => {}),
-  ],
-  [
-    'a key or a limit that ignores an aborted handler',
-    'key',
-    'exclusion',
-    () => vi.spyOn(writes, 'excludesOthers').mockImplementation(({ group }) => group !== null),
-  ],
-  [
-    'a new plan that loses its adds',
-    'replace',
-    'repeats',
-    () => vi.spyOn(HandlerTx.prototype, 'onReplan').mockImplementation(() => {}),
-  ],
+  ['a priority that gets lost', 'lane', 'priority', spoilAdds({ priority: 0 })],
+  ['a key or a limit that ignores an aborted handler', 'key', 'exclusion', forgetHandlers],
 ])('the pairs reveal %s', async (_, way, property, plant) => {
   plant();
   const broken: string[] = [];

@@ -90,7 +90,6 @@ export class Log {
   readonly completed: string[] = [];
   /** The commits of the schedule's jobs, by their due time since the first one. */
   readonly ticks = new Map<number, number>();
-  /** The history of the queue's keys. */
   /** The last workers were stopped after this time. */
   idleMs = Infinity;
   /** The time in which the store stood still. */
