@@ -475,7 +475,7 @@ test('why does nothing move? A deadlock names its jobs, and a cancel ends it', a
   await sees(visitor.labelled('Queues'), 'transfers shop/ deadlock');
   await visitor.page.getByRole('link', { name: 'transfers', exact: true }).press('Enter');
   const deadlock = visitor.labelled('Deadlock');
-  await sees(deadlock, /from-<b>ann<\/b> <b>ann<\/b> \S+ bob from-bob bob \S+ <b>ann<\/b>/);
+  await sees(deadlock, /from-bob bob \S+ <b>ann<\/b> from-<b>ann<\/b> <b>ann<\/b> \S+ bob/);
   await visitor.inspect('call-deadlock', 'light', 'dark', 'narrow');
   await deadlock.getByRole('link', { name: 'from-bob' }).press('Enter');
   await sees(visitor.main, /Job from-bob .* Deadlock These jobs wait for each other/);

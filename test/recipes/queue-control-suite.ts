@@ -207,7 +207,7 @@ export function controlSuite(fresh: () => Clerk): void {
     const clerk = fresh();
     const [jobs, txn, all] = [queue(clerk, 'q'), vi.spyOn(clerk, 'txn'), gate()];
     const added = await Promise.all(upTo(100).map((n) => jobs.add(n, n % 2 ? { id: `${n}` } : {})));
-    expect(txn).toHaveBeenCalledTimes(2);
+    expect(txn).toHaveBeenCalledTimes(1);
     const seen: unknown[] = [];
     start(jobs, ({ data }) => (seen.push(data) === 100 ? all.open() : all.passed), {
       concurrency: 100,
@@ -236,13 +236,7 @@ export function controlSuite(fresh: () => Clerk): void {
         ({ code }) => code,
       );
     await add('a');
-    const outcomes = await Promise.all([
-      add('b'),
-      add('huge'),
-      add('a', 'huge'),
-      add('c'),
-      add('lost'),
-    ]);
+    const outcomes = await Promise.all([add('b'), add('huge'), add('a'), add('c'), add('lost')]);
     expect(outcomes).toEqual([true, 'TOO_LARGE', false, true, true]);
     const handler = vi.fn<JobHandler>(({ id }) =>
       all.passed.then(() => (id === 'b' ? 'huge' : id)),

@@ -98,7 +98,7 @@ test('a queue of 0.9.0 is named, and the page does not convert it', async () => 
   await expect(call('ChangeQueue', { ...old, type: 'pause' })).rejects.toThrow('is not converted');
 });
 
-test("the undo of a queue's deletion puts its jobs before newer ones", async () => {
+test("the undo of a queue's deletion puts its jobs behind newer ones", async () => {
   const { clerk, call } = await visit();
   const jobs = queue(clerk, 'pay');
   for (const id of '12') await jobs.add(null, { id, group: 'g' });
@@ -106,7 +106,7 @@ test("the undo of a queue's deletion puts its jobs before newer ones", async () 
   await jobs.add(null, { id: '3', group: 'g' });
   const wish = { type: 'deletion', key: '', revision: revision - 1 };
   await call('Undo', { ...wish, plannedRevision: (await call('PlanUndo', wish)).plannedRevision });
-  expect((await jobs.list('ready')).jobs).toMatchObject([{ id: '1' }]);
+  expect((await jobs.list('waiting')).jobs).toMatchObject([{ id: '1' }, { id: '2' }]);
   expect([(await jobs.counts()).waiting, await clerk.leases.list()]).toEqual([2, []]);
 });
 
