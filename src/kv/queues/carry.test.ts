@@ -68,3 +68,11 @@ test('a begun job keeps its ordered group in a copy, also beside an older one', 
   q.on('old', 'requeue');
   expect(copyOf(q).take()).toBe('begun');
 });
+
+test('a stored copy keeps its meaning', () => {
+  const value = text('{"carried":1,"moves":"EhNiEQoBYRIBa2IBMWgBsAEBuAECEgRSAggB"}');
+  expect(decodeCarried(value)).toMatchObject([
+    { type: 'restore', id: text('a'), data: text('1'), state: 'failed', takes: 2, holdsKey: true },
+    { type: 'pause', isPaused: true },
+  ]);
+});
