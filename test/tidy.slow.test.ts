@@ -214,7 +214,7 @@ test(`no folder holds more than ${FOLDER_FILES_MAX} production files directly`, 
 test('only jobs/format and the moves spell the keys of a queue', () => {
   const spelled = /(?<![\w./-])(queue\\?\/|(taken|later|checkpoint)\\?\/)/;
   const breaches = production
-    .filter(({ path }) => !path.startsWith('jobs/format/') && path !== 'api/queues/journal.ts')
+    .filter(({ path }) => !path.startsWith('jobs/format/') && !path.startsWith('api/queues/'))
     .flatMap(({ path, text }) =>
       text
         .split('\n')

@@ -265,11 +265,6 @@ export interface Changes {
   readonly prevKv: boolean;
   /** Longest wait for a change, in milliseconds. 0 answers at once. */
   readonly waitMs: number;
-  /**
-   * A hint: the client found the range empty before `from`, and will remove the next key. So the
-   * member may wake one such client for each key, and report only the first key without its value.
-   */
-  readonly untilKey?: true;
   /** A hint: the member may leave out changes whose value does not start with these bytes. */
   readonly valuePrefix?: Uint8Array;
   /** A hint: the member may leave out writes of a queue's journal without a line of this job. */

@@ -136,6 +136,7 @@ function messagesOf(type: Type, seen: Set<Type> = new Set()): Set<Type> {
  */
 function examples(type: Type, depth: number): { field: string; object: Record<string, unknown> }[] {
   return type.fieldsArray.flatMap((field) => {
+    if (field.options?.['deprecated'] === true) return [];
     const rest = requiredBeside(type, field, depth);
     return valuesOf(field, depth).map((value) => ({
       field: `${type.name}.${field.name}`,

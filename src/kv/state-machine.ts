@@ -15,7 +15,6 @@ import {
   isRaisedCommand,
   isReceipt,
   type KeyRange,
-  type KeyValue,
   type KvError,
   type Operation,
   type Query,
@@ -23,15 +22,7 @@ import {
   type SessionRef,
   validateCommand,
 } from '../api/index.ts';
-import {
-  assert,
-  atOnce,
-  ByteWriter,
-  EMPTY_BYTES,
-  isBytes,
-  type OrderedStore,
-  type Work,
-} from '../lib/index.ts';
+import { assert, atOnce, ByteWriter, isBytes, type OrderedStore, type Work } from '../lib/index.ts';
 import { Auth } from './access/auth.ts';
 import { AccessGuard, type Sender, type UserRights } from './access/guard.ts';
 import { Alarms } from './alarms.ts';
@@ -407,15 +398,6 @@ export class KvStateMachine {
       changes: (request) => frozen.changes(request),
       close: () => this.#tables.endFrozen(frozen.tables),
     };
-  }
-
-  /** The first key of a range, without its value. */
-  firstKey(range: KeyRange): KeyValue | null {
-    for (const { key, row } of this.#mvcc.keys(range)) {
-      const { createRevision, modRevision, version } = row;
-      return { key: new Uint8Array(key), value: EMPTY_BYTES, createRevision, modRevision, version };
-    }
-    return null;
   }
 
   #readOf(query: Query, nowMs: number = this.#time.logTimeMs): Read<Uint8Array> {

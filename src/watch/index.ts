@@ -12,7 +12,6 @@
  *   polls.ts         a clerk's waiting query: a cursor that ends after one delivery
  *   gathered.ts      the pages that a lagging poll has gathered for it
  *   journal-filter.ts  finds the writes of a queue's journal that concern one job
- *   key-waiters.ts   polls of competing consumers, of which a new key wakes one
  *   held-takes.ts    the takes of idle workers, of which a ready job wakes one
  */
 export type { Follower, Part, WatcherCounts } from './cursor.ts';

@@ -16,7 +16,6 @@ function start(bookmarkBytesMax: number) {
   const polls = new Polls({
     hub: world.hub,
     refusalOf: () => null,
-    firstKey: () => null,
     confirm() {},
     failed: rethrow,
     refusals,

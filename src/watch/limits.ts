@@ -18,8 +18,6 @@ export const WATCH_LIMITS = {
   pollsMax: 200_000,
   /** Their approximate memory. Only long keys reach it. */
   pollsBytesMax: 256 * 1024 * 1024,
-  /** If a key stays this long after it has woken a consumer, further ones are woken. */
-  wakeMoreMs: 300,
   /** A range is remembered this long after its last poll, unless memory is short. */
   quietMs: 60_000,
   /** Approximate memory of all remembered ranges. Above it, the older half is forgotten. */

@@ -85,8 +85,7 @@ function start(limits: Partial<WatchLimits> = {}): void {
     onDefect: rethrow,
     limits,
   });
-  const firstKey = (range: KeyRange) => machine.firstKey(range);
-  polls = new Polls({ hub, firstKey, refusalOf: () => denial, confirm, failed: rethrow, refusals });
+  polls = new Polls({ hub, refusalOf: () => denial, confirm, failed: rethrow, refusals });
 }
 
 function refusal(code: ErrorCode): Uint8Array {

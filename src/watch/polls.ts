@@ -10,7 +10,6 @@ import {
   encodeAnswerInSteps,
   hasHugeValue,
   type KeyRange,
-  type KeyValue,
   type KvError,
   ownedChange,
   type Reply,
@@ -23,7 +22,6 @@ import type { Follower, Part } from './cursor.ts';
 import { GatheredBytes, GatheredEvents, withoutPrevious } from './gathered.ts';
 import type { WatchHub } from './hub.ts';
 import { concernsJob, jobKeyOf } from './journal-filter.ts';
-import { type FirstKey, type KeyWaiter, KeyWaiters } from './key-waiters.ts';
 import { memoryOf } from './quiet-ranges.ts';
 
 /** A query for changes, with a start revision and a time to wait. */
@@ -34,7 +32,6 @@ type Sender = Caller | null | undefined;
 /** Dependencies of `Polls`. */
 export interface PollsParts {
   readonly hub: WatchHub;
-  readonly firstKey: FirstKey;
   /** The refusal if the user may not read the range in the current state; null if allowed. */
   readonly refusalOf: (caller: Sender, range: KeyRange) => KvError | null;
   /** Calls `done` when this member has all that was acknowledged: null, or an encoded refusal. */
@@ -61,8 +58,6 @@ interface Poll extends Follower {
   readonly timer: Timer;
   /** Its place, while it is inside a large revision. */
   mark: Bookmark;
-  /** Set if it waits in `KeyWaiters`, and has no cursor of its own. */
-  waiter: KeyWaiter | null;
   /** It has met no change of its range from this revision on, and has all earlier ones. */
   quietFrom: number;
   /** Its events so far, while it lags and waits for more pages. */
@@ -96,7 +91,6 @@ export class Polls {
   readonly #hub: WatchHub;
   readonly #waiting = new Set<Poll>();
   readonly #bookmarks: Bookmarks;
-  readonly #keyWaiters: KeyWaiters;
   readonly #gatheredBytes = new GatheredBytes();
   #waitingBytes = 0;
   #isClosed = false;
@@ -105,7 +99,6 @@ export class Polls {
     this.#parts = parts;
     this.#hub = parts.hub;
     this.#bookmarks = new Bookmarks(parts.hub.limits.bookmarkBytesMax);
-    this.#keyWaiters = new KeyWaiters(parts.hub, parts.firstKey);
   }
 
   /** A watch of the range is about to start after the newest revision. Its first poll follows. */
@@ -133,7 +126,6 @@ export class Polls {
       mark: this.#bookmarks.find({ range, from, skip: skipIn(from, asked) }),
       query: { ...rest, range, ...(valuePrefix && { valuePrefix: new Uint8Array(valuePrefix) }) },
       job: jobId === undefined ? null : jobKeyOf(jobId),
-      waiter: null,
       gathered: null,
       quietFrom: asked.skip > 0 ? asked.from + 1 : asked.from,
       range,
@@ -152,7 +144,7 @@ export class Polls {
     };
     this.#waiting.add(poll);
     this.#waitingBytes += memoryOf(range);
-    if (!this.#waitsForKey(poll)) this.#hub.add(poll, from, poll.mark.sub);
+    this.#hub.add(poll, from, poll.mark.sub);
     return this.#waiting.has(poll) ? () => this.#end(poll, refusals.withdrawn) : undefined;
   }
 
@@ -160,28 +152,6 @@ export class Polls {
   close(): void {
     this.#isClosed = true;
     for (const poll of this.#waiting) this.#end(poll, this.#parts.refusals.stopped);
-  }
-
-  /** False if the poll must follow the history. A key that its client knows must not wake it. */
-  #waitsForKey(poll: Poll): boolean {
-    const { query, range, onCompacted, onFailure } = poll;
-    if (!query.untilKey || query.skip > 0 || query.from > this.#hub.feed.revision + 1) return false;
-    try {
-      const first = this.#parts.firstKey(range);
-      if (first !== null && first.modRevision < query.from) return false;
-      poll.waiter = { range, onCompacted, onFailure, onKey: (kv) => this.#reportKey(poll, kv) };
-      this.#keyWaiters.add(poll.waiter, first);
-    } catch (error) {
-      onFailure(error);
-    }
-    return true;
-  }
-
-  #reportKey(poll: Poll, kv: KeyValue | null): void {
-    const { revision } = this.#hub.feed;
-    const events = kv === null ? [] : [{ type: 'put', kv, prevKv: null } as const];
-    const next = revision + 1;
-    this.#answer(poll, encodeAnswer({ type: 'changes', revision, events, next, skip: 0 }));
   }
 
   #deliver(poll: Poll, events: readonly ChangeEvent[], next: number): void {
@@ -295,7 +265,6 @@ export class Polls {
   /** Answers "no changes", once the hub has read up to the `confirmed` revision. */
   #reportProgress(poll: Poll, confirmed: number): void {
     const hub = this.#hub;
-    if (poll.waiter !== null) return this.#reportAtTimeout(poll);
     const next = hub.positionOf(poll);
     if (next === null || poll.gathered !== null) return;
     const isLive = next > hub.revision && poll.mark.sub === 0;
@@ -308,15 +277,6 @@ export class Polls {
     if (poll.mark.sub > 0) this.#bookmarks.note({ range: poll.range, from: next, skip }, poll.mark);
     this.#noteQuiet(poll);
     this.#answer(poll, encodeAnswer({ type: 'changes', revision, events: [], next, skip }));
-  }
-
-  /** An empty answer must mean an empty range, because the next member may ignore `untilKey`. */
-  #reportAtTimeout(poll: Poll): void {
-    try {
-      if (this.#waiting.has(poll)) this.#reportKey(poll, this.#parts.firstKey(poll.range));
-    } catch (error) {
-      poll.onFailure(error);
-    }
   }
 
   /** For a poll that has found no changes. */
@@ -337,8 +297,7 @@ export class Polls {
     this.#waitingBytes -= memoryOf(poll.range);
     this.#gatheredBytes.replace(poll.gathered, null);
     poll.timer.cancel();
-    if (poll.waiter === null) this.#hub.remove(poll);
-    else this.#keyWaiters.remove(poll.waiter);
+    this.#hub.remove(poll);
     poll.reply(answer);
   }
 

@@ -22,21 +22,18 @@ const CHANGES = mapped(
     skip: uint(4),
     prevKv: flag(5),
     waitMs: uint(6),
-    untilKey: flag(7),
     valuePrefix: bytes(8),
     gatheredBytes: uint(9),
     jobId: bytes(10),
   }),
-  ({ untilKey, valuePrefix, gatheredBytes, jobId, ...fields }): Changes => ({
+  ({ valuePrefix, gatheredBytes, jobId, ...fields }): Changes => ({
     ...fields,
     from: fields.from || null,
-    ...(untilKey && { untilKey }),
     ...(valuePrefix.length > 0 && { valuePrefix }),
     ...(gatheredBytes > 0 && { gatheredBytes }),
     ...(jobId.length > 0 && { jobId }),
   }),
   (query) => ({
-    untilKey: false,
     valuePrefix: EMPTY_BYTES,
     gatheredBytes: 0,
     jobId: EMPTY_BYTES,

@@ -9,8 +9,8 @@ const line = fc.record({
   status: fc.option(fc.json(), { nil: '' }),
 });
 
-test('a journal is JSON, and gives its lines back', () =>
-  fc.assert(
+test('a journal is JSON, and gives its lines back', async () => {
+  await fc.assert(
     fc.property(fc.array(line), (lines) => {
       const writer = new JournalWriter();
       for (const { change, id, status } of lines)
@@ -25,13 +25,15 @@ test('a journal is JSON, and gives its lines back', () =>
         expect.arrayContaining(lines.map(({ id }) => id)),
       );
     }),
-  ));
+  );
+});
 
-test('any other value gives lines within it, or a DecodeError', () =>
-  fc.assert(
+test('any other value gives lines within it, or a DecodeError', async () => {
+  await fc.assert(
     fc.property(fc.string({ unit: fc.constantFrom(...'[],"019\\u{') }), (text) => {
       const value = utf8Bytes(`[${text}]`);
       const lines = nullOn(DecodeError, () => decodeJournal(value)) ?? [];
       expect(6 * lines.length).toBeLessThanOrEqual(value.length);
     }),
-  ));
+  );
+});

@@ -85,7 +85,8 @@ export class JournalWriter {
       NOT_IN_JSON,
       (byte) => `\\u00${hex(Uint8Array.of(byte.charCodeAt(0)))}`,
     );
-    const start = `${this.length === 0 ? '[' : ','}${JOB_CHANGES.indexOf(change)},"${escaped}",${status.length}`;
+    const before = this.length === 0 ? '[' : ',';
+    const start = `${before}${JOB_CHANGES.indexOf(change)},"${escaped}",${status.length}`;
     for (let at = 0; at < start.length; at++) writer.u8(start.charCodeAt(at));
     if (status.length === 0) return;
     writer.u8(COMMA);

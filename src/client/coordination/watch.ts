@@ -40,7 +40,7 @@ export const WATCH_NAMES: OptionNames<WatchOptions<As>> = {
 };
 
 /** They let a member send less. The reader must also work with all changes. */
-export type WatchHints = Pick<Changes, 'untilKey' | 'valuePrefix' | 'jobId'>;
+export type WatchHints = Pick<Changes, 'valuePrefix' | 'jobId'>;
 
 /** The internal option with the hints. A clerk of another copy of the package ignores it. */
 export const HINTS: unique symbol = Symbol('hints');

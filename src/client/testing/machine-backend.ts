@@ -68,7 +68,6 @@ export class MachineBackend implements Backend {
         auth,
         onDefect: rethrow,
       }),
-      firstKey: (range) => this.machine.firstKey(range),
       failed: rethrow,
       refusalOf: () => null,
       confirm: (done) => {

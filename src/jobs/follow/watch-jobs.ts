@@ -28,7 +28,7 @@ export interface WatchJobsOptions {
   readonly signal?: AbortSignal;
 }
 
-/** One change of a job's status. It can repeat the status, for example when the job is rescheduled. */
+/** One change of a job's status. It can repeat the status, as when the job is rescheduled. */
 export interface JobChange<Result = unknown> {
   readonly id: string;
   /** The answer of `status(id)` after that write. Null after a cancel, a discard or `keepMs`. */

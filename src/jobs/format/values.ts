@@ -282,7 +282,7 @@ export function fanOutOf(keys: Keys, row: Row): StoredFanOut {
   return decode(keys, row, isValid);
 }
 
-/** `WORKER/ORDER` of a cancelled job. WORKER is empty unless it ran. @throws KvError as `decode`. */
+/** `WORKER/ORDER` of a cancelled job. WORKER is empty unless it ran. Throws as `decode` does. */
 export function cancelledFromOf(keys: Keys, row: Row): string | null {
   const isValid = ({ cancelledFrom: key }: { cancelledFrom: string | null }): boolean =>
     key === null || typeof key === 'string';
@@ -292,7 +292,8 @@ export function cancelledFromOf(keys: Keys, row: Row): string | null {
 /** Null unless the job had `keepHistory`. @throws KvError as `decode`. */
 export function historyOf(keys: Keys, row: Row): StoredHistory | null {
   const isValid = ({ history }: Kept): boolean =>
-    history === undefined || (typeof history.job.id === 'string' && Array.isArray(history.timeline));
+    history === undefined ||
+    (typeof history.job.id === 'string' && Array.isArray(history.timeline));
   return decode(keys, row, isValid).history ?? null;
 }
 

@@ -20,8 +20,8 @@ export interface JobOptions {
   readonly groupConcurrency?: number;
   /**
    * The job starts no earlier than this. It may be negative or fractional. The producer's wall
-   * clock sets the time, and the leader's is compared with it. A group then needs `groupConcurrency`.
-   * Default: 0.
+   * clock sets the time, and the leader's is compared with it. A group then needs
+   * `groupConcurrency`. Default: 0.
    */
   readonly delayMs?: number;
   /**

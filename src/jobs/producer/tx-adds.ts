@@ -113,7 +113,8 @@ export class TxAdds {
         this.#tx.step(step, { as: 'text', name: keys.root + textIn(move.key) }),
       );
     put(movesOn(keys, [move]));
-    const { outcome, checks, met } = await (handler?.during(plan) ?? plan()).catch((error: unknown) => {
+    const planned = handler?.during(plan) ?? plan();
+    const { outcome, checks, met } = await planned.catch((error: unknown) => {
       put({ txn: {} });
       throw error;
     });

@@ -149,7 +149,7 @@ export class Access {
     return this.store.scan({ prefix, from }, { ...this.#reads, limit, keysOnly });
   }
 
-  /** Jobs have no history, so this always reads the present. Without a query it gives the counts. */
+  /** Jobs have no history, so this reads the present. Without a query it gives the counts. */
   async look(query: JobQuery = {}): Promise<ReadJobsResult> {
     const { results } = await this.store.txn({ success: [readStep(this.keys, query)] }, this.calls);
     return queueResultOf('readJobs', results[0]);
@@ -167,7 +167,7 @@ export class Access {
     return record === undefined ? null : statusOf(this.keys, record);
   }
 
-  /** Reads a list in pages of up to `limit` jobs. A page can be empty, and the last has no `next`. */
+  /** Reads pages of up to `limit` jobs. A page can be empty, and the last has no `next`. */
   async *pages(query: JobQuery): AsyncGenerator<{ places: Found[]; next: Uint8Array }> {
     for (let { after = EMPTY_BYTES } = query; ;) {
       const limit = Math.min(query.limit ?? KEYS_PER_READ, JOB_LIMITS.jobsMax);

@@ -6,8 +6,6 @@ import { firstOf } from '../../lib/index.ts';
 /** The pause between two looks at a state that no watch reports, and that usually ends soon. */
 export const LOOK_PAUSE = { firstMs: 10, maxMs: 500 };
 
-export { untilChange } from '../../client/internal.ts';
-
 /** The keys that were put, and not deleted again. */
 export function keysLeftBy(events: readonly WatchEvent[]): Set<string> {
   const left = new Set<string>();

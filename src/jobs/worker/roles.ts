@@ -3,7 +3,7 @@ import { lostError, withoutTimeout } from '../../work/index.ts';
 import type { WorkerContext } from '../run/context.ts';
 
 /*
- * The state machine does the upkeep of jobs. The workers divide the rest by the order of their keys.
+ * The state machine does the upkeep of jobs. Workers divide the rest by the order of their keys.
  * Repeating a task changes nothing, so two workers may briefly have the same role.
  *
  *   keeper   the first worker adds the jobs of schedules, and looks after suspended and failed jobs

@@ -461,7 +461,7 @@ export class Worker {
     }
   }
 
-  /** Returns unfinished jobs without counting an attempt. If this fails, they return with the lease. */
+  /** Returns unfinished jobs without counting an attempt. If this fails, the lease's end does. */
   async #giveBack(): Promise<void> {
     const { clock, lease, options } = this.#context;
     const late = new AbortController();

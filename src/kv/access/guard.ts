@@ -193,7 +193,7 @@ function denied(): KvError {
   return new KvError('PERMISSION_DENIED', 'permission denied');
 }
 
-/** Its result shows nothing of another job. So a worker needs no right to read its `failureQueue`. */
+/** Its result shows nothing of another job. So a worker need not read its `failureQueue`. */
 function isBlind(move: JobMove): boolean {
   return move.type === 'release' || (move.type === 'add' && move.deduplication.length === 0);
 }
