@@ -78,6 +78,7 @@ export class HeldTakes {
   #conditionTimer: Timer | null = null;
   /** The conditions of all held takes were tested at this revision, or later. */
   #testedRevision = 0;
+  #testPauseMs: number = HELD_TAKE_LIMITS.conditionsMs;
   /** The answer to all takes after `close`. */
   #closed: Uint8Array | null = null;
 
@@ -145,7 +146,7 @@ export class HeldTakes {
       else this.#look(line);
     }
     if (machine().revision === this.#testedRevision) return;
-    this.#conditionTimer ??= clock.setTimer(HELD_TAKE_LIMITS.conditionsMs, () => this.#test());
+    this.#conditionTimer ??= clock.setTimer(this.#testPauseMs, () => this.#test());
   }
 
   /** Ends all waits, so that the clients look for the leader. */
@@ -243,16 +244,21 @@ export class HeldTakes {
   #test(): void {
     this.#conditionTimer = null;
     this.#testedRevision = this.#parts.machine().revision;
-    let budget: number = HELD_TAKE_LIMITS.conditionTestsMax;
+    const { conditionsMs, conditionPauseMs, conditionTestsMax } = HELD_TAKE_LIMITS;
+    let tests = 0;
     for (const line of [...this.#lines.values()]) {
       const verdicts = new Map<string, boolean>();
       for (const take of [...line.held]) {
-        const test = (): boolean => budget-- > 0 && this.#isFutile(take);
+        const test = (): boolean => tests++ < conditionTestsMax && this.#isFutile(take);
         if (verdicts.getOrInsertComputed(take.conditions, test)) this.#propose(take);
       }
       // A snapshot names no moved queues.
       this.#look(line);
     }
+    this.#testPauseMs = Math.max(
+      conditionsMs,
+      Math.min(tests, conditionTestsMax) * conditionPauseMs,
+    );
   }
 
   /** True if a condition fails, or if the state machine refuses the queue. */

@@ -39,6 +39,8 @@ export const HELD_TAKE_LIMITS = {
   conditionsMs: 100,
   /** Different conditions in one such test. */
   conditionTestsMax: 500,
+  /** Each of them delays the next test so long, so that many idle queues slow no writer. */
+  conditionPauseMs: 4,
   rateWaitMsMax: 60_000,
   /** A longer command is not searched for adds. Its jobs are taken in the next entry. */
   searchedBytesMax: 64 * 1024,
