@@ -13,6 +13,7 @@ import {
   withoutTimeout,
 } from '../../work/index.ts';
 import type { Keys, QueueSettings, StoredJob } from '../format/index.ts';
+import { converting } from '../migration/index.ts';
 import type { JobOptions } from '../producer/options.ts';
 import { Access } from '../records/access.ts';
 import { useReserve } from '../records/writes.ts';
@@ -360,7 +361,8 @@ export function accessOf(
   context: Pick<WorkerContext, 'clerk' | 'keys' | 'signal'>,
   signal = context.signal,
 ): Access {
-  return new Access(context.clerk, context.keys, withoutTimeout(signal));
+  const { clerk, keys } = context;
+  return new Access(converting(clerk, keys), keys, withoutTimeout(signal));
 }
 
 /** Writes also in a full store. False if a condition fails. */
@@ -378,7 +380,7 @@ export async function write(
   for (;;) {
     try {
       return await whenThereIsRoom({ clock }, what, signal, () =>
-        clerk.txn(request, unfenced(withoutTimeout(signal))),
+        converting(clerk, keys).txn(request, unfenced(withoutTimeout(signal))),
       );
     } catch (error) {
       if (traitsOf(error).retry !== 'request') throw error;

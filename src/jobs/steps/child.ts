@@ -12,6 +12,7 @@ import {
   type StoredOutcome,
   storedEventOf,
 } from '../format/index.ts';
+import { converting } from '../migration/index.ts';
 import { CallOrder } from '../producer/call-order.ts';
 import type { JobOptions } from '../producer/options.ts';
 import { type AddOutcome, type Origin, Producer } from '../producer/producer.ts';
@@ -218,7 +219,12 @@ export class Child {
     }
     const status = await statusOfChild(this.#call, child);
     if (status?.state === 'failed')
-      await retryJob(clerk, keys.sibling(child.queue), child.id, withoutTimeout(stop.signal));
+      await retryJob(
+        converting(clerk, keys),
+        keys.sibling(child.queue),
+        child.id,
+        withoutTimeout(stop.signal),
+      );
     return status !== null || (await this.#event()) !== null;
   }
 
