@@ -151,6 +151,7 @@ export {
   CONVERTER_KEY,
   isOldValue,
   OLD_FOLDERS,
+  OLD_WORKER_FOLDERS,
   placesOf,
   type QueuePlace,
   SEAL_REFUSALS,

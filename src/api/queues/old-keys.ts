@@ -27,6 +27,9 @@ export const OLD_FOLDERS: Readonly<Record<string, RegExp>> = {
   'worker/': /^\{"v":\d+,"holder":/,
 };
 
+/** A key there that has a lease shows a living worker, or a handler that was told to stop. */
+export const OLD_WORKER_FOLDERS = ['worker/', 'control/stopping/'];
+
 /** A copy of a queue has its jobs in this folder, until they are converted. */
 export const CARRIED_FOLDER = 'control/carried/';
 

@@ -27,6 +27,7 @@ import {
   type RecipeFlags,
   recipesOption,
   rowsOf,
+  withoutOldWorkers,
 } from './recipe-rows.ts';
 import { Report, unfinishedCode } from './report.ts';
 import { briefKey, counted, safeJson } from './shown.ts';
@@ -91,10 +92,13 @@ async function importFrom(file: string, given: string | null, flags: ImportFlags
     const reader = await readerOf(input, { file, given, flags, warn: (said) => notes.add(said) });
     let hasRecipes = false;
     const queues = new ImportedQueues();
-    const rows = (onProgress?: (doneBytes: number) => void) => reader(input.chunks(onProgress));
+    const rows = (onProgress?: (doneBytes: number) => void) =>
+      queues.hasOldWorkers
+        ? withoutOldWorkers(reader(input.chunks(onProgress)))
+        : reader(input.chunks(onProgress));
     const samples = await checkRows(rows, (row) => {
       hasRecipes ||= recipeOf(row) !== null;
-      if (!isDryRun && flags.recipes !== 'skip') queues.note(row);
+      queues.note(row);
     });
     for (const note of notes) host.err(`note: ${note}`);
     await read(flags, host, async (clerk, calls) => {
@@ -108,7 +112,7 @@ async function importFrom(file: string, given: string | null, flags: ImportFlags
       if (!isDryRun) for (const row of samples) await tryWithoutEffect(job, row);
       const all = rows((doneBytes) => progress?.update(doneBytes, input.bytes));
       const outcome = await importRows(job, flags.recipes === 'skip' ? rowsOf('others', all) : all);
-      if (outcome.failure === null)
+      if (outcome.failure === null && !isDryRun && flags.recipes !== 'skip')
         for (const note of await queues.convert(clerk, calls)) host.err(`note: ${note}`);
       progress?.stop();
       await conclude(job, outcome);

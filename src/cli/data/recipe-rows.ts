@@ -1,5 +1,5 @@
 import { Option } from 'commander';
-import { CARRIED_FOLDER, isOldValue, placesOf } from '../../api/index.ts';
+import { CARRIED_FOLDER, isOldValue, OLD_WORKER_FOLDERS, placesOf } from '../../api/index.ts';
 import { type Clerk, type Condition, KvError } from '../../client/index.ts';
 import { parseKey } from '../../jobs/format/index.ts';
 import {
@@ -109,6 +109,17 @@ function needsConversion({ key, value }: Row): boolean {
   return placesOf(key).some(({ folder }) => folder === CARRIED_FOLDER || isOldValue(folder, value));
 }
 
+function isOfOldWorker({ key, value }: Row): boolean {
+  return placesOf(key).some(
+    ({ folder }) => OLD_WORKER_FOLDERS.includes(folder) && isOldValue(folder, value),
+  );
+}
+
+/** The copy of such a key would delay the conversion of its whole namespace until it expires. */
+export async function* withoutOldWorkers(rows: AsyncIterable<Row>): AsyncGenerator<Row> {
+  for await (const row of rows) if (!isOfOldWorker(row)) yield row;
+}
+
 /** The conditions with which a namespace accepts these rows, although it is sealed. */
 export function passesOf(rows: readonly Row[]): Condition[] {
   const row = rows.find(needsConversion);
@@ -117,9 +128,11 @@ export function passesOf(rows: readonly Row[]): Condition[] {
 
 /** The queues of a file whose jobs are in ordinary keys. */
 export class ImportedQueues {
+  hasOldWorkers = false;
   readonly #queues = new Map<string, Keys>();
 
   note(row: Row): void {
+    this.hasOldWorkers ||= isOfOldWorker(row);
     const parsed = needsConversion(row) ? parseKey(row.key) : null;
     if (parsed !== null && 'root' in parsed && !this.#queues.has(parsed.root))
       this.#queues.set(parsed.root, new Keys(parsed.name, parsed.namespace));

@@ -9,6 +9,7 @@ import {
   type KeyRange,
   KvError,
   OLD_FOLDERS,
+  OLD_WORKER_FOLDERS,
   type Operation,
   placesOf,
   type QueuePlace,
@@ -209,9 +210,9 @@ function hasKeysIn(mvcc: Mvcc, root: string, folder: string, mustLive = false): 
   return false;
 }
 
-/** A handler that was told to stop counts too. A copy of such a key has no lease. */
+/** A mirror's copy of a worker's key has no lease. */
 function hasOldWorker(mvcc: Mvcc, root: string): boolean {
-  return ['worker/', 'control/stopping/'].some((folder) => hasKeysIn(mvcc, root, folder, true));
+  return OLD_WORKER_FOLDERS.some((folder) => hasKeysIn(mvcc, root, folder, true));
 }
 
 function isSealed(mvcc: Mvcc, queues: string): boolean {
