@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest';
-import { type Clerk, KvError } from '../../src/client/index.ts';
+import { type Clerk, KvError, type Step } from '../../src/client/index.ts';
 import { queuePartOf } from '../../src/client/internal.ts';
 import { textIn } from '../../src/jobs/format/index.ts';
 import { failJobs } from '../../src/jobs/testing/failed-jobs.ts';
@@ -214,7 +214,8 @@ export function controlSuite(fresh: () => Clerk): void {
     });
     await expect.poll(() => jobs.counts(), PATIENCE).toEqual({ ...NONE, workers: 1 });
     expect([seen, added.every((each) => each.added)]).toEqual([upTo(100), true]);
-    expect(txn.mock.calls.length).toBeLessThan(12);
+    const isWrite = (step: Step): boolean => queuePartOf(step)?.type === 'jobs';
+    expect(txn.mock.calls.filter(([{ success }]) => success?.some(isWrite)).length).toBeLessThan(8);
   });
 
   test('a refused add or completion, or a cancelled job, does not fail its neighbours', async () => {
