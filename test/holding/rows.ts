@@ -53,6 +53,8 @@ export interface Row {
   readonly hasNoFunction?: true;
   /** Keys that make it wait. Default: a holder's, as any released client would put it. */
   readonly blockers?: (name: string, lease: string) => string[];
+  /** Makes it wait without a key. False if nothing has changed. */
+  readonly setBlocked?: (clerk: Clerk, name: string, isBlocked: boolean) => Promise<boolean>;
   readonly prepare?: (clerk: Clerk, name: string) => Promise<unknown>;
   readonly run: (program: Program) => Promise<unknown>;
 }
@@ -122,8 +124,9 @@ export const ROWS = {
 function worker({ prefetch, hasHints }: { prefetch: boolean; hasHints: boolean }): Row {
   return {
     kind: 'service',
-    prefix: (name) => `queue/${name}/worker/`,
-    blockers: (name) => [`queue/${name}/control/paused`],
+    prefix: (name) => `queue/${name}/control/worker/`,
+    blockers: () => [],
+    setBlocked: (clerk, name, isBlocked) => queue(clerk, name)[isBlocked ? 'pause' : 'resume'](),
     prepare: (clerk, name) => queue(clerk, name).add(null),
     run(p) {
       const own = { attempts: 1, onError: p.onError, prefetch };

@@ -134,6 +134,7 @@ class Trial {
     const blockers = row.blockers?.(name, lease) ?? [row.prefix(name) + lease];
     const others = moment === 'waiting' ? blockers : blockers.slice(1);
     for (const key of others) await admin.put(key, CLAIM, { lease: this.#otherLease });
+    if (moment === 'waiting') await row.setBlocked?.(admin, name, true);
     await row.prepare?.(admin, name);
     void this.#call();
     if (moment === 'waiting') await this.#strikeWaiter(blockers);
@@ -164,13 +165,16 @@ class Trial {
   }
 
   async #strikeWaiter(blockers: string[]): Promise<void> {
-    const { admin, ttlMs } = this.#setup;
+    const { admin, name, ttlMs } = this.#setup;
     await sleep(ttlMs / 8);
     await this.#strikeAt('waiting');
     await this.#healed;
     await sleep(ttlMs / 8);
     expect(this.#runs, 'nobody works before its turn').toBe(0);
-    expect((await admin.delete(String(blockers[0]))).deleted, 'rule 2: others stay').toBe(1);
+    const wasBlocked =
+      (await this.#row.setBlocked?.(admin, name, false)) ??
+      (await admin.delete(String(blockers[0]))).deleted === 1;
+    expect(wasBlocked, 'rule 2: others stay').toBe(true);
   }
 
   async #work(run: { readonly signal: AbortSignal }): Promise<void> {

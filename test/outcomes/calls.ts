@@ -1,6 +1,9 @@
 import { promisify } from 'node:util';
 import session from 'express-session';
 import type { CallOptions, Clerk } from '../../src/client/index.ts';
+import { isFailed, Keys } from '../../src/jobs/format/index.ts';
+import { Access } from '../../src/jobs/records/access.ts';
+import { ending, fenced, requeue } from '../../src/jobs/records/writes.ts';
 import {
   batch,
   once,
@@ -107,14 +110,22 @@ function onJob(
   };
 }
 
-/** A call on the failed jobs `a` and `b`. The rival touches the key of `a`, and so defeats it. */
+/** A call on the failed jobs `a` and `b`. The rival lets `a` fail again, and so defeats it. */
 function onFailed(call: (jobs: Queue, calls: CallOptions) => Promise<unknown>): Row {
   return {
     async prepare(clerk) {
       await failJobs(clerk, ['a', 'b']);
       return (calls) => call(queue(clerk, 'q'), calls);
     },
-    rival: (admin) => admin.touch('queue/q/failed/a', LONG_MS),
+    async rival(admin) {
+      const keys = new Keys('q');
+      const place = await new Access(admin, keys, {}).find('a');
+      if (place === null || !isFailed(place)) return;
+      const texts = { body: place.record.body, status: place.record.status };
+      const { revision } = await admin.txn(fenced(place, requeue(place)));
+      const again = { ...place, revision };
+      await admin.txn(fenced(again, ending(again, { state: 'failed', ...texts })));
+    },
     isStored: async (admin) => (await queue(admin, 'q').counts()).failed < 2,
   };
 }

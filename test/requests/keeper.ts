@@ -1,10 +1,14 @@
 /** The administrator who prepares the member for each batch, and undoes what root has done. */
 
 import { ALARM_ACTION } from '../../src/api/etcd/cluster.ts';
+import { MOVES } from '../../src/api/index.ts';
 import { messageType } from '../../src/api/testing/schema.ts';
+import { Clerk } from '../../src/client/index.ts';
 import { Caller, type Exchange } from '../../src/etcd/testing/caller.ts';
 import * as call from '../../src/etcd/testing/exchanges.ts';
-import { encode as encodeJob, Keys } from '../../src/jobs/format/index.ts';
+import { failedStatus, fieldsOfJob, Keys } from '../../src/jobs/format/index.ts';
+import { stampJob } from '../../src/jobs/index.ts';
+import { movesOn } from '../../src/jobs/records/writes.ts';
 import { type Draft, type MessageType, utf8Bytes } from '../../src/lib/index.ts';
 import { membersHashOf } from '../../src/server/dashboard/cluster.ts';
 import type { Member } from '../../src/server/member/member.ts';
@@ -47,10 +51,12 @@ export interface Setting {
 /** Every method throws if the member refuses one of its calls. */
 export class Keeper {
   readonly #caller: Caller;
+  readonly #host: string;
   #token: string | null = null;
 
   constructor(host: string) {
     this.#caller = new Caller(host);
+    this.#host = host;
   }
 
   close(): void {
@@ -128,7 +134,7 @@ export class Keeper {
     });
   }
 
-  async #resetData(): Promise<Pick<Known, 'keys' | 'leases' | 'leaders' | 'revision'>> {
+  async #resetData(): Promise<Pick<Known, 'keys' | 'leases' | 'leaders' | 'revision' | 'stamp'>> {
     await this.#ask(call.DELETE_RANGE, EVERYTHING);
     await each(LEASES, async (ID) => {
       const outcome = await this.#caller.call(call.REVOKE, { ID });
@@ -141,19 +147,28 @@ export class Keeper {
       if (leader === null) throw new Error('a campaign returned no leader key');
       return leader;
     });
-    await each(FAILED_JOBS, (id) => {
-      const job = { id, group: id, attempts: 1, addedMs: 0, keepMs: 2_000, data: null };
-      const value = encodeJob({ ...job, order: id, failedMs: 0, error: 'planned' });
-      const key = `${PREFIX}${new Keys(QUEUE).failed}${id}`;
-      return this.#ask(call.PUT, { key: utf8Bytes(key), value: utf8Bytes(value) });
-    });
+    const stamp = await this.#addFailedJobs();
     const names = Array.from({ length: 24 }, (_, at) => `${at < 20 ? PREFIX : 'other/'}${at}`);
     const success = names.map((name) => ({
       request_put: { key: utf8Bytes(name), value: utf8Bytes('5') },
     }));
     const revision = (await this.#ask(call.TXN, { success })).header?.revision ?? 0;
     const keys = names.map((key, sub) => ({ key, revision, sub }));
-    return { keys, leases: LEASES, leaders, revision };
+    return { keys, leases: LEASES, leaders, revision, stamp };
+  }
+
+  /** The jobs share their key and their revision, and so the stamp that this returns. */
+  async #addFailedJobs(): Promise<string> {
+    await using clerk = await Clerk.connect({ endpoints: this.#host });
+    const [store, keys] = [clerk.within(PREFIX), new Keys(QUEUE)];
+    const moves = FAILED_JOBS.map((id) => {
+      const job = { id, group: id, priority: null, attempts: 1, addedMs: 0, json: 'null' };
+      const failure = { ...job, failedMs: 0, error: 'planned' };
+      const ended = { state: 'failed', status: failedStatus(failure) } as const;
+      return { ...MOVES.restore, ...fieldsOfJob(failure, 'k'), ...ended };
+    });
+    await store.txn({ success: [movesOn(keys, moves)] });
+    return (await stampJob(store, keys, FAILED_JOBS[0] ?? '')).stamp;
   }
 
   async #resetMembers(

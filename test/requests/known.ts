@@ -28,6 +28,8 @@ export interface KnownLeader {
 }
 
 export interface Known {
+  /** That of each failed job. */
+  readonly stamp: string;
   /** Empty while access control is off. */
   readonly tokens: Readonly<Partial<Record<CallerName, string>>>;
   readonly sessions: Readonly<Record<CallerName, KnownSession>>;

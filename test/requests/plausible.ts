@@ -161,8 +161,7 @@ for (const method of [
   SOURCES.set(`page.${method}.name`, oneOf(QUEUE));
   SOURCES.set(`page.${method}.id`, oneOf(...FAILED_JOBS));
 }
-// The failed jobs have no key below `id/`, so this is their true stamp.
-SOURCES.set('page.changejob.stamp', oneOf(''));
+SOURCES.set('page.changejob.stamp', ({ known }) => known.stamp);
 for (const method of ['planundo', 'undo']) {
   SOURCES.set(`page.${method}.key`, (context) => stored(context).key);
   SOURCES.set(`page.${method}.revision`, (context) => BigInt(stored(context).revision - 1));

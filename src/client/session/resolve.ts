@@ -6,8 +6,11 @@ import { placeIn } from '../for-caller.ts';
 import { inDoubt } from '../in-doubt.ts';
 import { rejectUnknownOptions } from '../option-names.ts';
 import { CALL_NAMES, type CallOptions } from '../options.ts';
+import { queuePartOf } from '../queue-steps.ts';
 import { integer } from '../request.ts';
-import { expectType, type Resolution, resolutionOf } from '../result.ts';
+import { expectType, type Resolution, resolutionOf, type StepOutcome } from '../result.ts';
+
+const REFUSALS = ['stale', 'duplicate', 'done', 'unknown', 'tooMany', 'outdated'];
 
 /** The error of a write, or its JSON after `JSON.parse`. */
 export type WriteError = Pick<KvError, 'code' | 'message' | keyof CommandPlace> &
@@ -108,10 +111,17 @@ async function resolveError(
 /** A commit whose conditions failed has run as a command, but its call has changed nothing. */
 function resolutionOfCommit(found: Resolution, seq: number): Resolution {
   if (found.state === 'acknowledged') throw forgotten(seq);
-  if (found.state !== 'executed' || found.result.type !== 'txn' || found.result.succeeded)
-    return found;
+  if (found.state !== 'executed' || found.result.type !== 'txn') return found;
+  const { succeeded, results } = found.result;
+  if (succeeded && !(results.length > 0 && results.every(hasNoEffect))) return found;
   const said = `the commit with seq ${seq} came after another change of its keys, not applied`;
   return { state: 'refused', error: new KvError('CONFLICT', said) };
+}
+
+/** A queue's move has its own condition. A repeated `add` counts as done, as its `id` promises. */
+function hasNoEffect(result: StepOutcome<'bytes'>): boolean {
+  const part = queuePartOf(result);
+  return part?.type === 'jobs' && part.results.every(({ outcome }) => REFUSALS.includes(outcome));
 }
 
 async function lookUp(
