@@ -1,6 +1,7 @@
 import { expect } from 'vitest';
 import type { Clerk } from '../../../src/client/index.ts';
 import { type JobHandler, queue, type WorkOptions } from '../../../src/recipes/index.ts';
+import { endOldWorkers } from '../old-workers.ts';
 
 /* Each stored due time is in 2020 or after 2199, so the day of the test does not matter. */
 
@@ -11,6 +12,7 @@ type Work = <Data>(name: string, handler: JobHandler<Data, unknown>) => void;
 
 /** Works off the stored jobs. */
 export async function expectJobs(clerk: Clerk): Promise<void> {
+  await endOldWorkers(clerk);
   const stop = new AbortController();
   const workers: Promise<void>[] = [];
   const options: Working = {

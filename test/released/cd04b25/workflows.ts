@@ -1,6 +1,7 @@
 import { expect } from 'vitest';
 import type { Clerk } from '../../../src/client/index.ts';
 import { type JobHandler, queue, type StepError } from '../../../src/recipes/index.ts';
+import { endOldWorkers } from '../old-workers.ts';
 import { storyOf } from '../sample/steps.ts';
 
 /* Every stored time of a recipe is in 2020 or in 2200, so the day of the test does not matter. */
@@ -11,8 +12,8 @@ const STORIES = {
   finished: `done: ${START}, paid done, ship done`,
   cancelled: `cancelled: ${START}, paid waiting`,
   waiting: `delayed: ${START}, paid waiting`,
-  early: `delayed: ${START}, cool-off waiting, paid unread`,
-  retrying: `delayed: ${START}, ship retrying`,
+  early: `ready: ${START}, cool-off waiting, paid unread`,
+  retrying: `ready: ${START}, ship retrying`,
   refunded: `failed: ${START}, ship failed, refund done`,
 };
 /** The event with which each job ends. No worker had read the notice of `noticed`. */
@@ -52,6 +53,7 @@ function orderHandler(ran: Map<string, string>): JobHandler {
 
 /** Expects the stored timelines, and lets each open job go on after its steps and events. */
 export async function expectWorkflows(clerk: Clerk): Promise<void> {
+  await endOldWorkers(clerk);
   const [orders, express] = [queue(clerk, 'orders'), queue(clerk, 'express')];
   for (const [id, story] of Object.entries(STORIES)) expect(await storyOf(orders, id)).toBe(story);
   expect(await orders.send('early', 'paid', 'again')).toMatchObject({ reason: 'duplicate' });

@@ -9,6 +9,7 @@ import {
   schedule,
   sessionStore,
 } from '../../../src/recipes/index.ts';
+import { endOldWorkers } from '../old-workers.ts';
 
 /* Every stored time of a recipe is in 2020 or in 2200, so the day of the test does not matter. */
 
@@ -54,8 +55,9 @@ function orderHandler(ran: Map<string, string>): JobHandler {
 }
 
 async function expectOrders(clerk: Clerk): Promise<void> {
+  await endOldWorkers(clerk);
   const orders = queue(clerk, 'orders');
-  expect(await orders.counts()).toMatchObject({ waiting: 1, running: 1, failed: 1 });
+  expect(await orders.counts()).toMatchObject({ waiting: 1, running: 0, failed: 1 });
   expect(await orders.status('taken')).toMatchObject({ progress: 'packing' });
   expect(await orders.failed()).toMatchObject([{ stack: expect.stringContaining('shop.js:1:1') }]);
   await expect(orders.result('asleep-cancelled')).rejects.toMatchObject({ code: 'JOB_CANCELLED' });
@@ -78,6 +80,7 @@ async function expectOrders(clerk: Clerk): Promise<void> {
 }
 
 async function expectMail(clerk: Clerk): Promise<void> {
+  await endOldWorkers(clerk);
   const mail = queue(clerk, 'mail');
   expect(await mail.summary()).toMatchObject({ isPaused: true });
   await mail.add({}, { id: 'new-50', priority: 50 });

@@ -1,6 +1,7 @@
 import { expect } from 'vitest';
 import { Clerk } from '../../../src/client/index.ts';
 import { fanOut, type JobHandler, queue } from '../../../src/recipes/index.ts';
+import { endOldWorkers } from '../old-workers.ts';
 
 /* The handlers are those that stored the jobs. Each stored time is in 2020. */
 
@@ -19,9 +20,7 @@ const BOOKS: Readonly<Record<string, readonly string[]>> = {
 
 /** Ends the dead workers, and works off their jobs. */
 export async function expectWorkflows(clerk: Clerk): Promise<void> {
-  const { entries } = await clerk.range({ prefix: 'queue/' }, { keysOnly: true });
-  const dead = entries.filter(({ key }) => key.includes('/worker/')).map(({ lease }) => lease);
-  for (const lease of new Set(dead)) await clerk.leases.revoke(lease ?? 0n);
+  await endOldWorkers(clerk);
   const stop = new AbortController();
   const workers: Promise<void>[] = [];
   const options = { concurrency: 10, leaseTtlMs: 60_000, retryIf: () => false, onError() {} };

@@ -33,9 +33,10 @@ export function useFollowing(): Promise<void> {
     const all: JobChange<number>[] = [];
     const watching: WatchJobsOptions = { fromRevision: Number(start.value?.revision) + 1, signal };
     for await (const { changes } of await watchJobs(jobs, watching))
-      if (all.push(...changes) >= 2) break;
+      if (all.push(...changes) > 0 && all.at(-1)?.status?.state === 'failed') break;
+    // A change can repeat the state.
     deepEqual(
-      all.map(({ id, status }) => `${id} ${status?.state}`),
+      [...new Set(all.map(({ id, status }) => `${id} ${status?.state}`))],
       ['a pending', 'a failed'],
     );
 

@@ -2,6 +2,7 @@ import { expect } from 'vitest';
 import type { Clerk } from '../../../src/client/index.ts';
 import { queue } from '../../../src/recipes/index.ts';
 import type { Server } from '../../../src/server/index.ts';
+import { endOldWorkers } from '../old-workers.ts';
 
 const LONG = `long/${'folder/'.repeat(500)}`;
 const GROUPS = { ann: ['ann-1', 'ann-2', 'ann-3', 'ann-4'], bob: ['bob-1', 'bob-2', 'bob-3'] };
@@ -25,9 +26,11 @@ export async function expectSample(
 }
 
 async function expectJobs(clerk: Clerk): Promise<void> {
+  await endOldWorkers(clerk);
   const jobs = queue<{ to: string }>(clerk, 'mail/eu');
+  await expect.poll(() => jobs.counts()).toMatchObject({ running: 0 });
   const { ready, delayed, ...counts } = await jobs.counts();
-  expect([ready + delayed, counts]).toMatchObject([5, { waiting: 5, running: 2, failed: 1 }]);
+  expect([ready + delayed, counts]).toMatchObject([7, { waiting: 5, failed: 1 }]);
   expect(await jobs.result('finished')).toEqual({ receipt: 1 });
   for (const id of ['finished', 'ready-1']) {
     expect(await jobs.add({ to: id }, { id })).toMatchObject({ added: false });
@@ -36,12 +39,6 @@ async function expectJobs(clerk: Clerk): Promise<void> {
     { error: expect.stringContaining('no such mailbox') },
   ]);
   expect(await jobs.retry('failed')).toBe(true);
-  // This saves the wait for the dead worker's lease.
-  for (const id of await clerk.leases.list()) {
-    const lease = await clerk.leases.timeToLive(id);
-    if (lease === null || lease.ttlMs > 60_000) continue;
-    await clerk.leases.revoke(id).catch((error) => expect(error.code).toBe('LEASE_NOT_FOUND'));
-  }
 
   const ran: string[] = [];
   const stop = new AbortController();

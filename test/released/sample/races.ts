@@ -1,6 +1,7 @@
 import { expect } from 'vitest';
 import type { Clerk } from '../../../src/client/index.ts';
 import { batch, type JobHandler, queue, race } from '../../../src/recipes/index.ts';
+import { endOldWorkers } from '../old-workers.ts';
 
 /** The deadline has passed, and now ends first. Only the stored race lets `rail` win. */
 const trip: JobHandler = async (_, run) => {
@@ -13,6 +14,7 @@ const trip: JobHandler = async (_, run) => {
 
 /** Expects the job that fill-races.js left, and finishes it. */
 export async function expectRaces(clerk: Clerk): Promise<void> {
+  await endOldWorkers(clerk.within('shop/'));
   const trips = queue(clerk.within('shop/'), 'trips');
   const races = (await trips.inspect('a'))?.timeline.filter((entry) => entry.race !== undefined);
   const winners = Object.fromEntries(races?.map((each) => [each.name, each.race?.winner]) ?? []);
