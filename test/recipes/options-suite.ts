@@ -5,7 +5,7 @@ import { gate, leftovers, PATIENCE, start } from './queue-suite.ts';
 
 const HOUR_MS = 3_600_000;
 
-/** The transactions behind children, limits, deduplication and schedules, on any store. */
+/** The transactions behind children, limits, deduplication and schedules. */
 export function optionsSuite(fresh: () => Clerk): void {
   test.each([
     [{}, { globalConcurrency: 2 }],

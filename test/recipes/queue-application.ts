@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { KvError } from '../../src/api/index.ts';
 import type { Clerk } from '../../src/client/index.ts';
 import { Keys, queue } from '../../src/jobs/index.ts';
+import { Access } from '../../src/jobs/records/access.ts';
 import { drawShortcuts } from '../../src/recipes/testing/shortcuts.ts';
 import type { ProcessContext, SimulateOptions } from '../../src/sim/app/index.ts';
 import { audit, type Tried, type Wish } from './queue-audit.ts';
@@ -52,17 +53,16 @@ async function producer({ clerk, signal, state, name }: ProcessContext<State>): 
  * stops a worker that has not heard of it.
  */
 async function operator({ clerk, signal }: ProcessContext<State>): Promise<void> {
-  let before: string[] = [];
+  let before = new Set<number>();
   while (!signal.aborted) {
     await sleep(HANDLER_MS_MAX + 200);
-    const { entries } = await clerk.range({ prefix: KEYS.root, from: KEYS.taken });
-    const stuck = before.filter((key) => entries.some((entry) => entry.key === key));
-    before = entries.map(({ key }) => key);
-    for (const { key, lease } of entries) {
-      if (lease === undefined) continue;
-      const taken = KEYS.takenBy(key.slice(KEYS.workers.length));
-      const isStuck = stuck.some((each) => each.startsWith(taken));
-      if (isStuck || Math.random() < 0.05) await clerk.leases.revoke(lease);
+    const { jobs } = await new Access(clerk, KEYS, {}).look({ list: 'running', limit: 100 });
+    const stuck = jobs.filter(({ revision }) => before.has(revision));
+    before = new Set(jobs.map(({ revision }) => revision));
+    for (const { lease } of (await clerk.range({ prefix: KEYS.workers })).entries) {
+      const isStuck = stuck.some((job) => job.lease === lease);
+      if (lease !== undefined && (isStuck || Math.random() < 0.05))
+        await clerk.leases.revoke(lease);
     }
   }
 }

@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
 import type { Clerk } from '../../src/client/index.ts';
+import { Keys } from '../../src/jobs/index.ts';
+import { Access, lengthsOf } from '../../src/jobs/records/access.ts';
 
 /* Judges a drained queue `q` whose handlers append `ID ` to `log/GROUP`, or else to `log/ID`. */
 
@@ -62,15 +64,19 @@ export async function audit(clerk: Clerk, tried: readonly Tried[]): Promise<numb
       assert.ok(log.indexOf(first.id) < log.indexOf(id), `${id} overtook ${first.id}`);
     }
   }
-  const { entries } = await clerk.range({ prefix: 'queue/' });
-  const isKeptResult = ({ key, lease }: (typeof entries)[number]): boolean =>
-    /^queue\/q\/(id|cancelled|control)\//.test(key) && lease !== undefined;
-  assert.deepEqual(
-    entries
-      .filter((entry) => !isKeptResult(entry) && entry.key !== 'queue/q/control/settings')
-      .map(({ key }) => key),
-    [],
-    'keys leaked',
-  );
+  await auditLeaks(clerk);
   return log.length;
+}
+
+/** Only done jobs, the queue's own keys and keys that expire may be left. */
+export async function auditLeaks(clerk: Clerk): Promise<void> {
+  const { entries } = await clerk.range({ prefix: 'queue/' });
+  const mayStay = ({ key, lease }: (typeof entries)[number]): boolean =>
+    /^queue\/q\/(id\/%journal|control\/(queue|settings))$/.test(key) ||
+    (/^queue\/q\/(cancelled|control)\//.test(key) && lease !== undefined);
+  const leaked = entries.filter((entry) => !mayStay(entry)).map(({ key }) => key);
+  assert.deepEqual(leaked, [], `keys leaked: ${leaked}`);
+  const lengths = Object.entries(lengthsOf(await new Access(clerk, new Keys('q'), {}).look()));
+  const left = lengths.filter(([list, length]) => length > 0 && list !== 'done' && list !== 'all');
+  assert.deepEqual(left, [], `jobs are left: ${left}`);
 }

@@ -214,7 +214,7 @@ export function controlSuite(fresh: () => Clerk): void {
     });
     await expect.poll(() => jobs.counts(), PATIENCE).toEqual({ ...NONE, workers: 1 });
     expect([seen, added.every((each) => each.added)]).toEqual([upTo(100), true]);
-    const isWrite = (step: Step): boolean => queuePartOf(step)?.type === 'jobs';
+    const isWrite = (step: Step<unknown>): boolean => queuePartOf(step)?.type === 'jobs';
     expect(txn.mock.calls.filter(([{ success }]) => success?.some(isWrite)).length).toBeLessThan(8);
   });
 

@@ -1,4 +1,4 @@
-import { expect } from 'vitest';
+import { expect, onTestFinished } from 'vitest';
 import type { Clerk } from '../../src/client/index.ts';
 import { queue } from '../../src/recipes/index.ts';
 import { type Instance, until } from '../examples/application.ts';
@@ -7,6 +7,19 @@ import { audit, type Tried, type Wish } from './queue-audit.ts';
 /** ROUNDS=20 makes a longer run. */
 export const ROUNDS = Number(process.env['ROUNDS'] ?? 1);
 const JOBS_PER_FAULT = 40;
+
+/** Starts a process again after each end. The result kills the present one. */
+export function supervise(start: () => Instance): () => Promise<unknown> {
+  let [present, isOver] = [start(), false];
+  const supervising = (async () => {
+    while ((await present.exit) === 'SIGKILL' && !isOver) present = start();
+  })();
+  onTestFinished(async () => {
+    isOver = true;
+    await Promise.all([present.kill(), supervising]);
+  });
+  return () => present.kill();
+}
 
 /** Kills and stops processes of queue-worker.js while they hold jobs, and audits the result. */
 export async function faultWorkers(

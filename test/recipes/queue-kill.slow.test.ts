@@ -1,10 +1,57 @@
-import { test } from 'vitest';
-import { startApplication, TEST_MS } from '../examples/application.ts';
-import { faultWorkers, ROUNDS } from './queue-faults.ts';
+import { expect, test } from 'vitest';
+import { sized } from '../../src/io/testing/variables.ts';
+import { queue } from '../../src/recipes/index.ts';
+import { startApplication, TEST_MS, until } from '../examples/application.ts';
+import { auditLeaks } from './queue-audit.ts';
+import { faultWorkers, ROUNDS, supervise } from './queue-faults.ts';
 
 test('jobs commit once and in order under kill -9, SIGSTOP and a dead leader', {
   timeout: ROUNDS * TEST_MS,
 }, async () => {
   const { clerk, run, killLeader } = await startApplication('test/recipes/queue-worker.js');
   await faultWorkers(clerk, () => run('quorate'), killLeader);
+});
+
+const { rounds, jobsPerRound } = sized({
+  quick: { rounds: 1, jobsPerRound: 3_000 },
+  full: { rounds: 5, jobsPerRound: 20_000 },
+});
+
+test('each job commits once, and is heard once, under kill -9 of members, workers and listeners', {
+  timeout: rounds * TEST_MS,
+}, async () => {
+  const application = await startApplication('test/recipes/queue-once.js');
+  const { clerk, cluster, run, killLeader } = application;
+  const jobs = queue(clerk, 'q');
+  const count = async (prefix: string) =>
+    (await clerk.range({ prefix }, { countOnly: true })).count;
+  await clerk.put('revision', '0');
+  const kills = ['worker', 'listener', 'worker'].map((role) => supervise(() => run(role)));
+
+  for (let round = 0; round < rounds; round++) {
+    const first = round * jobsPerRound;
+    const numbers = Array.from({ length: jobsPerRound }, (_, at) => first + at);
+    const adding = Promise.all(
+      numbers.map((n) => jobs.add(n, { id: `${n}`, ...(n % 10 === 0 && { group: `${n % 990}` }) })),
+    );
+    const untilShare = (share: number) =>
+      until(async () => (await count('commits/')) >= first + share * jobsPerRound);
+    await untilShare(0.1);
+    const leader = await killLeader();
+    for (const [at, kill] of kills.entries()) await untilShare(0.25 + 0.15 * at).then(kill);
+    await cluster.restart(leader);
+    await untilShare(0.7);
+    await Promise.all([cluster.restart(await killLeader()), adding]);
+  }
+  const total = rounds * jobsPerRound;
+  await until(async () => (await count('heard/')) >= total);
+  const { revision } = await clerk.range('any');
+  await until(async () => Number(await clerk.get('revision')) >= revision);
+
+  for (const prefix of ['commits/', 'heard/']) {
+    const entries = await Array.fromAsync(clerk.scan({ prefix }));
+    expect([entries.length, entries.filter(({ value }) => value !== 'x')]).toEqual([total, []]);
+  }
+  expect(await clerk.get('sum')).toBe(`${(total * (total - 1)) / 2}`);
+  await auditLeaks(clerk);
 });

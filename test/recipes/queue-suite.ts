@@ -2,7 +2,7 @@ import * as fc from 'fast-check';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { Clerk } from '../../src/client/index.ts';
 import { type JobHandler, type Queue, queue, type WorkOptions } from '../../src/recipes/index.ts';
-import { expire, untilAborted, untilKeys } from './store.ts';
+import { expire, untilAborted } from './store.ts';
 
 export const PATIENCE = { timeout: 30_000, interval: 5 };
 export const NONE = { ready: 0, waiting: 0, delayed: 0, running: 0, failed: 0, workers: 0 };
@@ -32,7 +32,7 @@ export function gate() {
   return { open, passed };
 }
 
-/** All keys of the queues, but for the ids of jobs and the settings. */
+/** All keys of the queues, but for journals, owner keys, marks of cancels and settings. */
 export async function leftovers(clerk: Clerk): Promise<string[]> {
   const { entries } = await clerk.range({ prefix: 'queue/' }, { keysOnly: true });
   return entries
@@ -40,7 +40,7 @@ export async function leftovers(clerk: Clerk): Promise<string[]> {
     .filter((key) => !/^queue\/[^/]+\/(id\/|cancelled\/|control\/(settings|queue)$)/.test(key));
 }
 
-/** The queue's behaviour on any store. `fresh` makes a clerk in an empty namespace. */
+/** The queue's behaviour. `fresh` makes a clerk in an empty namespace. */
 export function queueSuite(fresh: () => Clerk): void {
   test('a job commits its writes and its result, and its id refuses duplicates', async () => {
     const clerk = fresh();
@@ -212,7 +212,7 @@ export function queueSuite(fresh: () => Clerk): void {
   test('a worker that lost its job writes nothing, neither a result nor a failure', async () => {
     const clerk = fresh();
     const jobs = queue<string>(clerk, 'q');
-    const [paused, told] = [gate(), vi.fn()];
+    const [paused, began, told] = [gate(), vi.fn(), vi.fn()];
     // This worker hears of no change, as in a pause.
     const deaf = clerk.within('');
     vi.spyOn(deaf, 'watch').mockImplementation(async (_, options) => {
@@ -221,6 +221,7 @@ export function queueSuite(fresh: () => Clerk): void {
     });
     for (const id of ['returns', 'throws']) await jobs.add(id, { id });
     const handler: JobHandler<string> = async ({ data }, { tx, progress }) => {
+      began();
       await paused.passed;
       await progress('late');
       tx.append(data, 'old');
@@ -231,8 +232,8 @@ export function queueSuite(fresh: () => Clerk): void {
       onError: told,
       graceMs: 60_000,
     });
-    await untilKeys(clerk, 'queue/q/taken/', 2);
-    await expire(clerk, 'queue/q/worker/');
+    await expect.poll(() => began.mock.calls.length, PATIENCE).toBe(2);
+    await expire(clerk, 'queue/q/control/worker/');
     start(jobs, ({ data }, { tx }) => tx.append(data, 'new'));
     for (const id of ['returns', 'throws']) await jobs.result(id);
     paused.open();
@@ -248,7 +249,7 @@ export function queueSuite(fresh: () => Clerk): void {
     const clerk = fresh();
     const jobs = queue(clerk, 'q');
     const handler: JobHandler = async (_, { signal }) => {
-      await expire(clerk, 'queue/q/worker/');
+      await expire(clerk, 'queue/q/control/worker/');
       await untilAborted(signal);
     };
     start(jobs, handler, { attempts: 2 });
@@ -315,7 +316,7 @@ export function queueSuite(fresh: () => Clerk): void {
     await expect(outside).rejects.toThrow('outside the namespace of tx');
   });
 
-  test('a completion that adds jobs finds those which joined its group meanwhile', async () => {
+  test('a job that a completion adds follows those which joined its group meanwhile', async () => {
     const jobs = queue<string>(fresh(), 'q');
     const seen: string[] = [];
     start(jobs, async ({ data, group }, { tx }) => {
@@ -324,8 +325,8 @@ export function queueSuite(fresh: () => Clerk): void {
         await jobs.add('elsewhere', { tx });
         await jobs.add('second', { group: 'g' });
       } else if (data === 'second') {
-        await jobs.add('third', { tx, group: 'g' });
-        await jobs.add('fourth', { group: 'g' });
+        await jobs.add('fourth', { tx, group: 'g' });
+        await jobs.add('third', { group: 'g' });
       }
     });
     await jobs.add('first', { group: 'g' });

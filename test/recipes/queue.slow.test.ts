@@ -1,6 +1,10 @@
 import { readFileSync } from 'node:fs';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { MOVES } from '../../src/api/index.ts';
 import { Clerk, changeAccess } from '../../src/client/index.ts';
+import { bytesOf, Keys, textIn } from '../../src/jobs/format/index.ts';
+import { Access } from '../../src/jobs/records/access.ts';
+import { movesOn } from '../../src/jobs/records/writes.ts';
 import { queue } from '../../src/recipes/index.ts';
 import { type ServerOptions, startServer } from '../../src/server/index.ts';
 import { optionsSuite } from './options-suite.ts';
@@ -15,6 +19,9 @@ const FORMAT_1 = '../../src/jobs/golden/format-1.json';
 const EXTENDED = '../../src/jobs/golden/format-1-extended.json';
 /** The same version as release 0.4.0 writes it, with steps, events and histories. */
 const WITH_STEPS = '../../src/jobs/golden/format-1-steps.json';
+const FORMAT_2 = '../../src/jobs/golden/format-2.json';
+/** The scene of `WITH_STEPS`, as this build writes them. */
+const WITH_MOVES = '../../src/jobs/golden/moves.json';
 
 queueSuite(fresh);
 controlSuite(fresh);
@@ -40,8 +47,7 @@ test('an idle worker writes nothing, and a long job outlives an idle session', a
   const [clerk, producer] = [await connect({ sessionTtlMs: 1_000 }), await connect()];
   const jobs = queue(producer, 'q');
   await jobs.add('far', { delayMs: 3_600_000 });
-  const calls = (['txn', 'range', 'scan'] as const).map((name) => vi.spyOn(clerk, name));
-  const watch = vi.spyOn(clerk, 'watch');
+  const calls = (['txn', 'range', 'scan', 'watch'] as const).map((name) => vi.spyOn(clerk, name));
   // A key with this life ends after the worker's session, on the cluster's own clock.
   const idle = async (): Promise<void> => {
     await producer.put('timer', '', { ttlMs: 2_500 });
@@ -49,11 +55,13 @@ test('an idle worker writes nothing, and a long job outlives an idle session', a
   };
   const handler = vi.fn(idle);
   start(queue(clerk, 'q'), handler, { concurrency: 5 });
-  await expect.poll(() => watch.mock.calls.length, PATIENCE).toBe(8);
-  const counts = () => [...calls, watch].map(({ mock }) => mock.calls.length);
-  const before = counts();
+  await untilKeys(producer, 'queue/q/control/worker/', 1);
   await idle();
-  expect(counts()).toEqual(before);
+  const counts = () => calls.map(({ mock }) => mock.calls.length);
+  const [before, { revision }] = [counts(), await producer.range('any')];
+  await idle();
+  // The timer's put and its end are the only changes.
+  expect([counts(), (await producer.range('any')).revision]).toEqual([before, revision + 2]);
   const { id } = await jobs.add('long');
   await jobs.result(id);
   expect(await jobs.status(id)).toEqual({ state: 'done', attempts: 1 });
@@ -102,9 +110,14 @@ test('jobs whose history exceeds the quota meet no NO_SPACE', async () => {
   const clerk = await (await ownServer({ quotaBackendBytes })).connect();
   const jobs = queue<string>(clerk, 'q');
   const [data, onError] = ['x'.repeat(2 ** 16), vi.fn()];
-  start(jobs, () => {}, { concurrency: 8, onError });
+  // The data of jobs have no history, but their steps do.
+  start(jobs, async (_, { step }) => void (await step('copy', () => data)), {
+    concurrency: 8,
+    onError,
+  });
   for (let bytes = 0; bytes < quotaBackendBytes; bytes += 8 * data.length) {
-    await Promise.all([...'abcdefgh'].map(async () => jobs.result((await jobs.add(data)).id)));
+    const added = await Promise.all([...'abcdefgh'].map(() => jobs.add(data)));
+    await Promise.all(added.map(({ id }) => jobs.result(id)));
   }
   expect(onError).not.toHaveBeenCalled();
   await expect(clerk.get('any', { revision: 1 })).rejects.toMatchObject({ code: 'COMPACTED' });
@@ -113,24 +126,25 @@ test('jobs whose history exceeds the quota meet no NO_SPACE', async () => {
 test('a worker rejects when its clerk is closed', async () => {
   const clerk = await (await ownServer()).connect();
   const working = queue(clerk, 'q').work(() => {});
-  await untilKeys(clerk, 'queue/q/worker/', 1);
+  await untilKeys(clerk, 'queue/q/control/worker/', 1);
   const rejected = expect(working).rejects.toMatchObject({ code: 'CLOSED' });
   await clerk.close();
   await rejected;
 });
 
-async function storedQueue(file: string) {
+async function storedQueue(file: string, name = 'a/b') {
   const clerk = fresh();
   const stored = JSON.parse(readFileSync(new URL(file, import.meta.url), 'utf8'));
   for (const [key, value] of Object.entries(stored)) await clerk.put(key, value, { as: 'json' });
-  return queue<string>(clerk, 'a/b');
+  return queue<string>(clerk, name);
 }
 
 test.each([FORMAT_1, EXTENDED, WITH_STEPS])(
   'the jobs of %s can be found and cancelled',
   async (file) => {
     const jobs = await storedQueue(file);
-    const states = { lined: 'waiting', taken: 'running', later: 'delayed', ready: 'ready' };
+    // The worker of `taken` is gone, and the time of `later` has passed.
+    const states = { lined: 'waiting', taken: 'ready', later: 'ready', ready: 'ready' };
     for (const [id, state] of Object.entries(states)) {
       expect(await jobs.inspect(id)).toMatchObject({ state, data: `of ${id}` });
       expect(await jobs.cancel(id)).toBe(true);
@@ -142,7 +156,7 @@ test.each([FORMAT_1, EXTENDED, WITH_STEPS])(
 test.each([FORMAT_1, EXTENDED, WITH_STEPS])('the jobs of %s run to their end', async (file) => {
   const jobs = await storedQueue(file);
   await jobs.resume();
-  expect(await jobs.counts()).toMatchObject({ ready: 1, waiting: 1, delayed: 1, running: 1 });
+  expect(await jobs.counts()).toMatchObject({ ready: 3, waiting: 1, running: 0 });
   expect(await jobs.failed()).toMatchObject([{ id: 'failed', error: 'no luck' }]);
   expect(await jobs.retry('failed')).toBe(true);
   start(jobs, ({ data }) => data);
@@ -151,7 +165,13 @@ test.each([FORMAT_1, EXTENDED, WITH_STEPS])('the jobs of %s run to their end', a
   }
 });
 
-test('this build writes format 1', async () => {
+test('a job of format 2 finds its separate data', async () => {
+  const jobs = await storedQueue(FORMAT_2, 'q');
+  start(jobs, ({ data }, { sleep }) => sleep('night', 3_600_000).then(() => data));
+  expect(await jobs.result('a')).toEqual({ text: 'large' });
+});
+
+test('this build writes the keys and jobs of its fixture', async () => {
   const clerk = fresh();
   const jobs = queue<string>(clerk, 'a/b');
   for (const id of ['done', 'failed']) await jobs.add(`of ${id}`, { id, keepHistory: true });
@@ -175,36 +195,36 @@ test('this build writes format 1', async () => {
     { attempts: 1 },
   );
   await expect.poll(() => jobs.status('taken'), PATIENCE).toMatchObject({ progress: 0.5 });
-  await untilKeys(clerk, 'queue/a%2Fb/later-notice/', 0);
   await jobs.pause();
   await jobs.cancel((await jobs.add('', { id: 'cancelled' })).id);
   const { entries } = await clerk.range({ prefix: '' }, { as: 'json' });
-  // The worker's keys are on a lease, so the fixture shows the queue after that worker's death.
-  const lasting = entries.filter(({ key }) => !/\/(worker|running)\//.test(key));
-  const text = JSON.stringify(Object.fromEntries(lasting.map((e) => [e.key, e.value])), null, 2)
-    .replace(/\d{16}-[0-9a-f]{15}-/g, '0000000000000001-0123456789abcde-')
-    .replace(/taken\/[0-9a-f]{15}(?=\/)/, 'taken/fedcba987654321')
-    // These optional fields are younger than the fixture. format-1-replay.json has them.
-    .replace(/,\s+"seenPosition": \d+,\s+"isObserved": true/g, '')
-    // The time of an error, the clean-up and the given options are younger than all fixtures.
-    .replace(/,\s+("errorMs": \d+|"cleanUp": null|"given": \[\s+"id"\s+\])/g, '')
-    .replace(/\d{13}(?=[,/\n])(?<=[ /]0{0,2}\d{13})/g, '1700000000000');
-  // Only nested steps get this field, but readers still find it in others.
-  const fixture = readFileSync(new URL(WITH_STEPS, import.meta.url), 'utf8');
-  expect(`${text}\n`).toBe(fixture.replace(/\s+"isOptional": true,/g, ''));
+  // The values of these keys name a worker, a cluster, or the last command.
+  const lasting = entries.filter(({ key }) => !/\/control\/(worker|running|queue)|%jour/.test(key));
+  const stored = Object.fromEntries(lasting.map(({ key, value }) => [key, value]));
+  const found = new Access(clerk, new Keys('a/b'), {}).jobs({ list: 'all' });
+  for await (const { job, order, record } of found) {
+    const [status, body, data] = [record.status, record.body, record.data].map((bytes) =>
+      JSON.parse(textIn(bytes) || 'null'),
+    );
+    const { group, priority, keepMs, keepHistory } = job;
+    const fields = { state: record.state, order, group, priority, keepMs, keepHistory };
+    stored[job.id] = { ...fields, status, body, data };
+  }
+  const text = JSON.stringify(stored, null, 2)
+    .replace(/\d{13}-[0-9a-f]{15}-/g, '1700000000000-0123456789abcde-')
+    .replace(/(?<= )\d{13}(?=[,\n])/g, '1700000000000');
+  await expect(`${text}\n`).toMatchFileSnapshot(WITH_MOVES);
 });
 
 test.each([
-  ['ready/x', '{"v":2}', 'has format 2, and this build reads 1; upgrade quorate'],
-  ['ready/x', 'text', 'holds other data; delete it'],
-  ['later/x', '{}', 'holds other data; delete it'],
-])('a worker names the unreadable key %s = %s, and leaves it', async (key, value, said) => {
-  const clerk = fresh();
-  const warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
-  onTestFinished(() => warned.mockRestore());
-  await clerk.put(`queue/q/${key}`, value);
-  await expect(queue(clerk, 'q').work(() => {})).rejects.toThrow(`"queue/q/${key}" ${said}`);
-  expect((await clerk.range({ prefix: '' })).entries).toMatchObject([{ key: `queue/q/${key}` }]);
+  ['{"v":9}', 'has format 9, and this build reads'],
+  ['text', 'holds other data'],
+])('a worker names a job with the unreadable body %s, and leaves it', async (body, said) => {
+  const [clerk, keys] = [fresh(), new Keys('q')];
+  const add = { ...MOVES.add, id: bytesOf('x'), key: bytesOf('1'), body: bytesOf(body) };
+  await clerk.txn({ success: [movesOn(keys, [add])] });
+  await expect(queue(clerk, 'q').work(() => {})).rejects.toThrow(`"queue/q/id/x" ${said}`);
+  expect((await new Access(clerk, keys, {}).look({ list: 'all', limit: 2 })).jobs).toHaveLength(1);
 });
 
 test.each<[string, unknown[], string]>([

@@ -12,11 +12,12 @@ import {
   type WorkOptions,
 } from '../../src/recipes/index.ts';
 import { type ProcessContext, simulate } from '../../src/sim/app/index.ts';
+import { writtenIn } from './following/audit.ts';
 
 /* Workers with different options die and restart, and so keep changing their queue's settings. */
 
 /** `SEED=1-200` makes a campaign. */
-const seeds = seedsOr(1);
+const seeds = seedsOr(3);
 const KEYS = new Keys('q');
 const JOBS = 24;
 /** No start leaves this period, so the rate is a number of takes. */
@@ -61,37 +62,35 @@ async function commitsOf(clerk: Clerk): Promise<WatchEvent[][]> {
 async function audit(clerk: Clerk, seen: Record<'atLimit' | 'atRate' | 'told', number>) {
   let settings: { globalConcurrency?: number; rate?: { jobs: number }; failureQueue?: string } = {};
   const running = new Set<string>();
-  /** The rate counts a take from its first commit on, and its key may get a refund. */
-  let starts = 0;
+  /** The jobs that count for the rate. One that returns to the queue may get a refund. */
+  const started = new Set<string>();
   for (const events of await commitsOf(clerk)) {
     const puts = events.flatMap((event) => (event.type === 'put' ? event.entry : []));
-    const below = (prefix: string) => puts.filter(({ key }) => key.startsWith(prefix));
-    for (const { value } of below(KEYS.settings)) settings = JSON.parse(value).settings;
-    for (const event of events) if (event.type === 'delete') running.delete(event.key);
-    const taken = below(KEYS.taken).filter(({ key }) => !running.has(key));
-    for (const { key } of taken) running.add(key);
+    const valuesOf = (key: string) => puts.flatMap((put) => (put.key === key ? put.value : []));
+    const changesOf = ({ journal }: Keys) =>
+      valuesOf(journal).flatMap((value) => writtenIn(Buffer.from(value)));
+    for (const value of valuesOf(KEYS.settings)) settings = JSON.parse(value).settings;
     const { globalConcurrency = Infinity, rate, failureQueue } = settings;
-    if (taken.length > 0) expect(running.size).toBeLessThanOrEqual(globalConcurrency);
-    if (taken.length > 0 && running.size === globalConcurrency) seen.atLimit++;
-    const [counted] = below(KEYS.rate);
-    if (taken.length > 0 && rate !== undefined) {
-      starts += taken.length;
-      expect(starts).toBeLessThanOrEqual(rate.jobs);
-      if (starts === rate.jobs) seen.atRate++;
-    } else if (counted !== undefined) {
-      const takes: [number, number][] = JSON.parse(counted.value).takes;
-      starts = Math.min(
-        starts,
-        takes.reduce((sum, [, jobs]) => sum + jobs, 0),
-      );
+    if (rate === undefined) started.clear();
+    const failed: string[] = [];
+    for (const { id, status } of changesOf(KEYS)) {
+      if (status?.state === 'failed') failed.push(id);
+      if (!status?.isRunning) {
+        running.delete(id);
+        if (status?.state === 'pending') started.delete(id);
+        continue;
+      }
+      expect(running.add(id).size).toBeLessThanOrEqual(globalConcurrency);
+      if (running.size === globalConcurrency) seen.atLimit++;
+      if (rate === undefined) continue;
+      expect(started.add(id).size).toBeLessThanOrEqual(rate.jobs);
+      if (started.size === rate.jobs) seen.atRate++;
     }
-    const failed = below(KEYS.failed).map(({ key }) => key.slice(KEYS.failed.length));
-    const told = ['first', 'second'].flatMap((name) =>
-      below(KEYS.sibling(name).ready).map(({ value }) => {
-        const { id }: JobFailure = JSON.parse(value).data;
-        return `${name} ${id}`;
-      }),
-    );
+    const told: string[] = [];
+    for (const name of ['first', 'second']) {
+      for (const { id } of changesOf(KEYS.sibling(name)))
+        told.push(`${name} ${(await queue<JobFailure>(clerk, name).inspect(id))?.data?.id}`);
+    }
     expect(told).toEqual(
       failureQueue === undefined ? [] : failed.map((id) => `${failureQueue} ${id}`),
     );

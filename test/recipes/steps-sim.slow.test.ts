@@ -1,7 +1,6 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import * as scopes from '../../src/client/coordination/scopes.ts';
 import { GIVEN_SEEDS, seedsOr, sized } from '../../src/io/testing/variables.ts';
-import { orderOf } from '../../src/jobs/format/index.ts';
 import * as failedRuns from '../../src/jobs/run/failed-runs.ts';
 import { CheckpointStore } from '../../src/jobs/steps/checkpoint-store.ts';
 import { OutcomeOrder } from '../../src/jobs/steps/outcome-order.ts';
@@ -37,17 +36,18 @@ const { write } = CheckpointStore.prototype;
  * Ignores the events that have just arrived. Such a job gets no mark either. A mark ends after five
  * minutes, but these workers end sooner, and their end would wake the job.
  */
-const postponeBlindly: typeof postpone = async (context, { entry, job }, postponement) => {
+const postponeBlindly: typeof postpone = async (context, ended, postponement) => {
+  const { job, order } = ended;
   const { dueMs, suspension } = postponement;
-  if (suspension === null) return await postpone(context, { entry, job }, postponement);
+  if (suspension === null) return await postpone(context, ended, postponement);
   // A slow write widens the window.
   await new Promise((resolve) => setTimeout(resolve, 100));
-  const prefix = context.keys.checkpointsOf(job.id, orderOf(entry.key), 'events');
+  const prefix = context.keys.checkpointsOf(job.id, order, 'events');
   const { entries } = await context.clerk.range({ prefix });
   const hasMissed = entries.some(
     ({ modRevision }) => modRevision > (suspension.eventsRevision ?? 0),
   );
-  const taken = { entry, job: hasMissed ? { ...job, suspendedBy: undefined } : job };
+  const taken = { ...ended, job: hasMissed ? { ...job, suspendedBy: undefined } : job };
   const blind = new Postponement(dueMs, { ...suspension, eventsRevision: 2 ** 50 });
   return await postpone(context, taken, blind);
 };

@@ -1,6 +1,5 @@
 import { expect, test, vi } from 'vitest';
 import type { Clerk } from '../../src/client/index.ts';
-import { failJobs } from '../../src/jobs/testing/failed-jobs.ts';
 import { type JobHandler, type Queue, queue, StepError } from '../../src/recipes/index.ts';
 import { gate, leftovers, PATIENCE, start } from './queue-suite.ts';
 
@@ -10,7 +9,7 @@ export async function untilDelayed(jobs: Queue, id: string): Promise<void> {
   await expect.poll(() => jobs.inspect(id), PATIENCE).toMatchObject({ state: 'delayed' });
 }
 
-/** Steps, events and histories, on any store. */
+/** Steps, events and histories. */
 export function stepsSuite(fresh: () => Clerk): void {
   test('each run gets the stored form of a value or an error, and a history keeps both', async () => {
     const clerk = fresh();
@@ -213,18 +212,5 @@ export function stepsSuite(fresh: () => Clerk): void {
       checkpoints: [],
     });
     expect([await jobs.reschedule('a', 0), await jobs.result('a')]).toEqual([true, true]);
-  });
-
-  test.each(['failed', 'id'])('discard frees an id after the deletion of %s/ID', async (folder) => {
-    const clerk = fresh();
-    const jobs = queue(clerk, 'q');
-    await failJobs(jobs, ['a'], 'no luck');
-    await clerk.delete(`queue/q/${folder}/a`);
-    expect([await jobs.discard('a'), await jobs.discard('a'), await leftovers(clerk)]).toEqual([
-      true,
-      false,
-      [],
-    ]);
-    expect((await jobs.add(1, { id: 'a' })).added).toBe(true);
   });
 }

@@ -1,28 +1,44 @@
 import { expect } from 'vitest';
+import { decodeJournal } from '../../../src/api/index.ts';
 import type { Clerk } from '../../../src/client/index.ts';
+import { idOf, Keys, textIn } from '../../../src/jobs/format/index.ts';
 
-/** One write of a job's status, or its deletion. */
+/** One change of a job's status, or its removal. */
 export interface Written {
   readonly id: string;
-  readonly status: { state: string; attempts: number; progress?: unknown; error?: string } | null;
+  readonly status: {
+    state: string;
+    attempts: number;
+    isRunning?: boolean;
+    progress?: unknown;
+    error?: string;
+  } | null;
 }
 
 /** A change as one line. The listeners store these. */
 export function lineOf({ id, status }: Written): string {
-  return `${id} ${status?.state} ${status?.attempts} ${status?.progress}`;
+  return `${id} ${status?.state} ${status?.attempts} ${status?.progress} ${status?.isRunning}`;
 }
 
-/** Reads each write of the statuses of a queue from the store's history, without `watchJobs`. */
+/** The changes in one value of a queue's journal. */
+export function writtenIn(journal: Uint8Array): Written[] {
+  return decodeJournal(journal)
+    .filter(({ change }) => change !== 'closed')
+    .map((line) => {
+      const id = idOf(line);
+      if (line.change === 'removed' || line.change === 'expired') return { id, status: null };
+      const status = JSON.parse(textIn(line.status) || '{"state":"pending","attempts":0}');
+      return { id, status: line.change === 'running' ? { ...status, isRunning: true } : status };
+    });
+}
+
+/** Reads each change of the statuses of a queue from the store's history, without `watchJobs`. */
 export async function historyOf(clerk: Clerk, name: string): Promise<Written[]> {
-  const prefix = `queue/${name}/id/`;
   const { revision: last } = await clerk.range('any');
   const all: Written[] = [];
-  const watch = await clerk.watch({ prefix }, { fromRevision: 1, progress: true });
-  for await (const { revision, events } of watch) {
-    for (const event of events) {
-      const { key, value } = event.type === 'put' ? event.entry : { ...event, value: 'null' };
-      all.push({ id: key.slice(prefix.length), status: JSON.parse(value) });
-    }
+  const options = { as: 'bytes', fromRevision: 1, progress: true } as const;
+  for await (const { revision, events } of await clerk.watch(new Keys(name).journal, options)) {
+    for (const event of events) if (event.type === 'put') all.push(...writtenIn(event.entry.value));
     if (revision >= last) break;
   }
   return all;

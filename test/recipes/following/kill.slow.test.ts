@@ -1,7 +1,8 @@
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { sized } from '../../../src/io/testing/variables.ts';
 import { followJob, queue } from '../../../src/recipes/index.ts';
-import { type Instance, startApplication, TEST_MS, until } from '../../examples/application.ts';
+import { startApplication, TEST_MS, until } from '../../examples/application.ts';
+import { supervise } from '../queue-faults.ts';
 import { auditFailures, historyOf, lineOf, seenLines } from './audit.ts';
 
 const ROUNDS = sized({ quick: 1, full: 4 });
@@ -12,19 +13,6 @@ function fateOf(number: number): string {
   if (number === ROUNDS * JOBS_PER_ROUND - 1) return 'crash';
   if (number % 500 === 0) return 'timeout';
   return ['error', 'flaky'][number % 10] ?? 'done';
-}
-
-/** Starts a process again after each end. The result kills the present one. */
-function supervise(start: () => Instance): () => Promise<unknown> {
-  let [present, isOver] = [start(), false];
-  const supervising = (async () => {
-    while ((await present.exit) === 'SIGKILL' && !isOver) present = start();
-  })();
-  onTestFinished(async () => {
-    isOver = true;
-    await Promise.all([present.kill(), supervising]);
-  });
-  return () => present.kill();
 }
 
 test('each failure adds one job, and a listener gets each change once, under kill -9 of all', {

@@ -17,7 +17,8 @@ async function listen() {
   let stored = await clerk.get('revision');
   for await (const { revision, changes } of await watchJobs(jobs, { fromRevision: +stored + 1 })) {
     const lines = changes.map(
-      ({ id, status }) => `${id} ${status?.state} ${status?.attempts} ${status?.progress}`,
+      ({ id, status }) =>
+        `${id} ${status?.state} ${status?.attempts} ${status?.progress} ${status?.isRunning}`,
     );
     const { succeeded } = await clerk.txn({
       compares: [{ key: 'revision', value: stored }],

@@ -2,8 +2,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import type { Clerk } from '../../../src/client/index.ts';
 import { onFixedSeeds, seedsOr } from '../../../src/io/testing/variables.ts';
-import { Keys } from '../../../src/jobs/index.ts';
-import { collectWarnings, down } from '../../../src/jobs/testing/job-scene.ts';
+import { isFailed, Keys } from '../../../src/jobs/format/index.ts';
+import { Access } from '../../../src/jobs/records/access.ts';
+import { collectWarnings, crashWorkerOf, down } from '../../../src/jobs/testing/job-scene.ts';
 import {
   followJob,
   type JobFailure,
@@ -25,18 +26,13 @@ collectWarnings();
 type State = { id: string; lines: string[]; hasEnded: boolean }[];
 
 function handlerFor(clerk: Clerk): JobHandler {
-  return async ({ data: fate, attempt, key }, { progress, step, child }) => {
+  return async ({ id, data: fate, attempt }, { progress, step, child }) => {
     await progress(attempt);
     await sleep(Math.random() * 300);
     if (fate === 'done' || (fate === 'flaky' && attempt > 1)) return;
     if (fate === 'step') await step('ship', down);
     if (fate === 'child') await child('part', 'error');
-    if (fate === 'crash') {
-      const { entries } = await clerk.range({ prefix: KEYS.taken });
-      const worker = entries.find((entry) => entry.key.endsWith(`/${key}`))?.key.split('/')[3];
-      const lease = (await clerk.getEntry(KEYS.workers + worker))?.lease;
-      if (lease !== undefined) await clerk.leases.revoke(lease);
-    }
+    if (fate === 'crash') await crashWorkerOf(clerk, id);
     if (fate === 'timeout' || fate === 'crash') await new Promise(() => {});
     down();
   };
@@ -65,7 +61,8 @@ async function producer({ clerk, signal, state, seed }: ProcessContext<State>): 
     follower.hasEnded = true;
     if (!id.startsWith('retried')) return;
     // An earlier retry would remove the job that counts the failure.
-    const { cleanUp } = JSON.parse((await clerk.get(KEYS.failed + id)) ?? '{}');
+    const found = await new Access(clerk, KEYS, { signal }).find(id);
+    const cleanUp = found !== null && isFailed(found) && found.job.cleanUp;
     if (!cleanUp) return;
     await queue(clerk, 'failures').result(cleanUp.id, { signal });
     await jobs.retry(id, { force: true });

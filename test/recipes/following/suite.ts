@@ -10,7 +10,7 @@ import {
 } from '../../../src/recipes/index.ts';
 import { gate, start } from '../queue-suite.ts';
 
-/** Following and `failureQueue` on any store. `fresh` makes a clerk in an empty namespace. */
+/** Following and `failureQueue`. `fresh` makes a clerk in an empty namespace. */
 export function followingSuite(fresh: () => Clerk): void {
   test('a follower and a listener see the progress and the end of a job', async () => {
     const jobs = queue<null, number>(fresh(), 'a/b');
@@ -18,21 +18,22 @@ export function followingSuite(fresh: () => Clerk): void {
     await jobs.add(null, { id: 'x/1' });
     const statuses: unknown[] = [];
     for await (const status of followJob(jobs, 'x/1')) {
-      if (statuses.push(status) > 1) isSeen.open();
-      else
+      if (statuses.push(status) === 3) isSeen.open();
+      else if (statuses.length === 1)
         start(jobs, (_, { progress }) => progress('half').then(() => isSeen.passed.then(() => 7)));
     }
     expect(statuses).toEqual([
       { state: 'pending', attempts: 0 },
-      { state: 'pending', attempts: 0, progress: 'half' },
+      { state: 'pending', attempts: 0, isRunning: true },
+      { state: 'pending', attempts: 0, isRunning: true, progress: 'half' },
       { state: 'done', attempts: 1, result: 7 },
     ]);
     const seen: JobChange[] = [];
-    for await (const { changes } of watch) if (seen.push(...changes) >= 3) break;
+    for await (const { changes } of watch) if (seen.push(...changes) >= 4) break;
     expect(seen).toEqual(statuses.map((status) => ({ id: 'x/1', status })));
   });
 
-  test('after a compaction, a follower skips to the present, and a listener throws', async () => {
+  test('after a compaction, a follower still gets the end, and a listener throws', async () => {
     const clerk = fresh();
     const jobs = queue(clerk, 'q');
     await jobs.add(null, { id: 'a' });
@@ -41,7 +42,7 @@ export function followingSuite(fresh: () => Clerk): void {
     start(jobs, (_, { progress }) => progress(1));
     await jobs.result('a');
     await clerk.compact((await clerk.put('other', '')).revision);
-    expect((await follower.next()).value).toEqual({ state: 'done', attempts: 1 });
+    expect((await Array.fromAsync(follower)).at(-1)).toEqual({ state: 'done', attempts: 1 });
     await expect(watch.next()).rejects.toMatchObject({ code: 'COMPACTED' });
   });
 
