@@ -3,6 +3,8 @@ import { beforeAll, expect, test, vi } from 'vitest';
 import { KvError } from '../api/index.ts';
 import type { Clerk } from '../client/index.ts';
 import { some } from '../io/testing/tiers.ts';
+import { Access, Keys } from '../jobs/index.ts';
+import { fenced, giveBack } from '../jobs/records/writes.ts';
 import { withVirtualCluster } from '../sim/app/index.ts';
 import {
   type Held,
@@ -72,9 +74,8 @@ test.each<[string, Start<Pick<Run, 'tx'>>]>([
       if (runs > 1) return;
       // These commands precede the commit in the session, so nothing can warn the run in time.
       const { entries } = await clerk.range({ prefix: '' });
-      for (const { key, value } of entries.filter((entry) => entry.key.includes('/taken/'))) {
-        void clerk.put(key, value);
-      }
+      const taken = await new Access(clerk, new Keys('q'), {}).find('only');
+      if (taken !== null) void clerk.txn(fenced(taken, giveBack(taken)));
       for (const id of new Set(entries.flatMap(({ lease }) => lease ?? []))) {
         void clerk.leases.revoke(id);
       }

@@ -39,8 +39,15 @@ test.each<[string, number, Write]>([
   expect((await counted(count, write)).calls).toEqual(upTo(count));
 });
 
-test('equal items that add jobs each meet the function once', async () => {
+/** A queue needs the feature level, which the first command stores. */
+function worldForQueues(): BatchWorld {
   const world = new BatchWorld();
+  world.put('first');
+  return world;
+}
+
+test('equal items that add jobs each meet the function once', async () => {
+  const world = worldForQueues();
   const jobs = queue(await world.clerk(), 'q');
   const add: Write = async (item, tx) => {
     putMany(20, item, tx);
@@ -50,11 +57,11 @@ test('equal items that add jobs each meet the function once', async () => {
 });
 
 test('a wide item that adds a job is planned again in its own transaction', async () => {
-  const world = new BatchWorld();
+  const world = worldForQueues();
   const jobs = queue<number>(await world.clerk(), 'q');
   const add: Write = async (item, tx) => {
     await jobs.add(item, { tx, id: `${item}`, group: 'g' });
-    if (item === 3) putMany(120, item, tx);
+    if (item === 3) putMany(125, item, tx);
   };
   expect((await counted(6, add, world)).calls).toEqual([0, 1, 2, 3, 3, 4, 5]);
   const pages = await world.run(Promise.all([jobs.list('ready'), jobs.list('waiting')]));
