@@ -50,8 +50,7 @@ export const benchmark = define({
 The PATH needs the programs of Redis and PostgreSQL. All sides have the same number of servers, and
 each write waits until a majority has synced it. Each round starts new servers and a new client.
 A pass adds the jobs, ${ADDS_OUTSTANDING} at a time, and then one worker runs them. The first pass is cold, and the
-third is warm. Removal is expiry and compaction, BullMQ's clean, or deletion and vacuum.
-The side quorate-prefetch also has takeOwnJobs, which does nothing for the adds of another client.`,
+third is warm. Removal is clear and compaction, BullMQ's clean, or deletion and vacuum.`,
   options: {
     only: someOf(SIDES.map(({ name }) => name)),
     baseline: build('a build to compare with'),

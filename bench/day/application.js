@@ -122,7 +122,7 @@ const pay = example('JOBS.md', 'payments.work(', {
   returns: 'receipt',
 });
 const notify = example('WORKFLOWS.md', ".send('order-7'", {
-  replace: { "'order-7'": 'id' },
+  replace: { "'order-7'": 'id', "'paid'": "'approved'" },
   returns: 'sent',
 });
 const deposit = example('RECIPES.md', 'await once(', { returns: 'receipt' });
