@@ -1,5 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { expect, test } from 'vitest';
+import { queue } from '../../src/recipes/index.ts';
 import { startApplication, TEST_MS, until } from './application.ts';
 import { killOrderWorkers } from './order-workflow.ts';
 
@@ -36,7 +37,7 @@ test(
     // The ten jobs of an account saw the balances 1 to 10.
     const balances = jobs.map((_, at) => `account${at % 6}:1 ${Math.floor(at / 6) + 1}`);
     expect(answers.map((line) => line.replace(/^\d+:/, '')).sort()).toEqual(balances.sort());
-    expect((await clerk.range({ prefix: 'queue/deposits/taken/' })).count).toBe(0);
+    expect((await queue(clerk, 'deposits').counts()).running).toBe(0);
     const { entries } = await clerk.range({ prefix: 'balances/' });
     expect(entries).toMatchObject(Array(6).fill({ value: '10', version: 10 }));
     for (const worker of workers) expect(await worker.kill()).toBe('SIGKILL');

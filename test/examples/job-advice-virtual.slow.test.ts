@@ -74,15 +74,15 @@ test('retryAfter delays only its own job', () =>
     expect(await end('b')).toBe(true);
   }));
 
-test('a transaction holds 60 plain jobs, and refuses 70 as a whole', () =>
+test('a transaction holds 120 plain jobs, and refuses 130 as a whole', () =>
   withQueue(async ({ clerk, jobs }) => {
     const add = (count: number) =>
       clerk.atomically(async (tx) => {
         for (let n = 0; n < count; n++) await jobs.add(n, { tx });
       });
-    await add(60);
-    await expect(add(70)).rejects.toThrow('split the work');
-    expect(await jobs.counts()).toMatchObject({ ready: 60 });
+    await add(120);
+    await expect(add(130)).rejects.toThrow('split the work');
+    expect(await jobs.counts()).toMatchObject({ ready: 120 });
   }));
 
 test('fanOut fills a cleared queue again, until its job is cancelled', () =>

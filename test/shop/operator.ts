@@ -81,7 +81,7 @@ export async function blunder(shop: Shop, clerk: Clerk, folder?: string): Promis
 export const transfer: Act = async (shop, clerk) => {
   const [from, to] = [`${ROOT}catalog/prices/`, `copy${shop.tick()}/`];
   const format = `--format ${['jsonl', 'json'][shop.site.random.below(2)]}`;
-  const { out } = await insist(shop, `export ${from} ${format}`);
+  const { out } = await insist(shop, `export ${from} ${format} --without-queues`);
   await insist(shop, `import - ${to} ${format}`, out);
   const [copy, source] = [
     await read(shop, clerk.within(to), ''),
