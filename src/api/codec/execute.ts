@@ -55,6 +55,8 @@ export interface Hello {
   readonly manyPolls?: true;
   /** The answers that sessions keep take much of the quota, so a clerk should keep only a few. */
   readonly fewAnswers?: true;
+  /** The member can decode the steps of a queue. An older one would end the stream. */
+  readonly knowsJobs?: true;
   /** The cluster got its life, other members or another leader after the first hello. */
   readonly isNews?: true;
 }
@@ -73,6 +75,7 @@ const HELLO = new MessageType('Hello', {
   forwards: bool(8),
   manyPolls: bool(9),
   fewAnswers: bool(10),
+  knowsJobs: bool(11),
 });
 
 /** One message of the server on the Execute stream. */
@@ -332,6 +335,7 @@ function readHello(reader: ProtoReader): Hello {
     forwards,
     manyPolls,
     fewAnswers,
+    knowsJobs,
     ...limits
   } = fields;
   const part = PARTS[number] ?? null;
@@ -345,5 +349,6 @@ function readHello(reader: ProtoReader): Hello {
     ...(forwards ? { forwards } : {}),
     ...(manyPolls ? { manyPolls } : {}),
     ...(fewAnswers ? { fewAnswers } : {}),
+    ...(knowsJobs ? { knowsJobs } : {}),
   };
 }

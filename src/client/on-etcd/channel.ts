@@ -98,7 +98,8 @@ export class EtcdChannel implements ClerkChannel {
         this.#status = status;
         this.#watches = new Watches(etcd, status !== null && hasSafeProgress(status.version));
         this.#executor = new Executor(etcd, this.#watches, this.#io);
-        this.#handlers.onHello(hello);
+        // This channel refuses those steps itself, in better words.
+        this.#handlers.onHello({ ...hello, knowsJobs: true });
       },
       (error: unknown) => this.#fail(error),
     );

@@ -1,14 +1,17 @@
 import {
   type Answer,
+  COMMANDS_LEVEL,
   type CommandPlace,
   ERRORS,
   type ErrorCode,
   type ErrorResult,
   isWithin,
   KvError,
+  levelOf,
   type Operation,
   type RequestLimits,
   type Retry,
+  SEAL_REFUSALS,
   sizeOf,
   validateOperation,
 } from '../../api/index.ts';
@@ -113,6 +116,12 @@ export function outOfOrder(what: string, seq: number, next: number): KvError {
 export function excessOf(operation: Operation, limits: RequestLimits): ErrorResult | null {
   const refusal = isWithin(sizeOf(operation), limits) ? null : validateOperation(operation, limits);
   return refusal && { type: 'error', ...refusal, leader: null };
+}
+
+/** The answer in place of an older member, if it could not decode the operation. */
+export function refusalOfJobs(operation: Operation): ErrorResult | null {
+  if (levelOf({ type: 'operation', session: null, operation }) < COMMANDS_LEVEL) return null;
+  return { type: 'error', code: 'INVALID_ARGUMENT', message: SEAL_REFUSALS.lowLevel, leader: null };
 }
 
 /** Why a queued write cannot take the next seq; null if it can. */

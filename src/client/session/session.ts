@@ -27,6 +27,7 @@ import {
   mayHideRepeat,
   outOfOrder,
   placeOf,
+  refusalOfJobs,
   refused,
   retryOfSeq,
   sessionLoss,
@@ -94,6 +95,8 @@ interface Surroundings {
   readonly trouble: () => KvError | null;
   readonly limits: () => RequestLimits;
   readonly life: () => string | null;
+  /** See `Link.lacksJobs`. */
+  readonly lacksJobs: () => boolean;
   /** See `Hello.fewAnswers`. */
   readonly wantsFewAnswers: () => boolean;
   /** See `ChannelFactory`. */
@@ -399,6 +402,12 @@ export class ClientSession implements Source {
     return null;
   }
 
+  /** Null if the connected member can take the operation. */
+  #refusalOf(operation: Operation): ErrorResult | null {
+    const excess = excessOf(operation, this.#clerk.limits());
+    return excess ?? (this.#clerk.lacksJobs() ? refusalOfJobs(operation) : null);
+  }
+
   #send(live: Live, slot: Slot<Write>): Outgoing {
     const { window } = live;
     live.isRenewed = false;
@@ -408,8 +417,7 @@ export class ClientSession implements Source {
     const ackedSeqMax = isNumbered ? live.retention.ackedSeqMax(slot.seq) : slot.seq - 1;
     const ackedSeq = Math.min(window.answeredSeq, ackedSeqMax);
     // An earlier attempt may have run with higher limits or more room. A skip fetches its answer.
-    const excess =
-      slot.item && (slot.refusal ?? excessOf(slot.item.operation, this.#clerk.limits()));
+    const excess = slot.item && (slot.refusal ?? this.#refusalOf(slot.item.operation));
     const operation = slot.item === null || excess !== null ? SKIP : slot.item.operation;
     const ref = refOf(live, slot.seq, ackedSeq);
     const isOfLock = slot.item?.isOfLock === true && live.info.name !== null;

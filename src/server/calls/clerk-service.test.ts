@@ -74,7 +74,7 @@ describe('quorate.v1.Clerk', () => {
     const finished = await call.finished;
     expect(finished.status).toBe(0);
     expect(finished.messages.map(decodeExecuteReply)).toEqual([
-      { type: 'hello', clusterId: 0xc1n, memberId: 0xa1n, part: 'follows' },
+      { type: 'hello', clusterId: 0xc1n, memberId: 0xa1n, part: 'follows', knowsJobs: true },
       { type: 'replies', replies: [{ id: 7, answer: encodeAnswer({ type: 'skip' }) }] },
     ]);
   });

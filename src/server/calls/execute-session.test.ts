@@ -112,7 +112,7 @@ describe('an Execute session', () => {
   test('says hello first', () => {
     open();
     expect(sent.map(decodeExecuteReply)).toEqual([
-      { type: 'hello', clusterId: 0xc1n, memberId: 0xa1n, part: 'follows' },
+      { type: 'hello', clusterId: 0xc1n, memberId: 0xa1n, part: 'follows', knowsJobs: true },
     ]);
   });
 

@@ -411,6 +411,7 @@ export class ExecuteSession {
       encodeHello({
         ...helloOf(status, this.#raised?.limits ?? API_LIMITS),
         ...(memberUrls === undefined ? {} : { memberUrls }),
+        knowsJobs: true,
         ...(this.#options.support === undefined ? {} : { forwards: true, manyPolls: true }),
         ...(this.#toldFewAnswers ? { fewAnswers: true } : {}),
         ...(isNews ? { isNews } : {}),
