@@ -211,10 +211,10 @@ test(`no folder holds more than ${FOLDER_FILES_MAX} production files directly`, 
   expect(crowded).toEqual([]);
 });
 
-test('only jobs/format and the moves spell the keys of a queue', () => {
+test('only jobs/format, the migration and the moves spell the keys of a queue', () => {
   const spelled = /(?<![\w./-])(queue\\?\/|(taken|later|checkpoint)\\?\/)/;
   const breaches = production
-    .filter(({ path }) => !path.startsWith('jobs/format/') && !path.startsWith('api/queues/'))
+    .filter(({ path }) => !/^(jobs\/(format|migration)|api\/queues)\//.test(path))
     .flatMap(({ path, text }) =>
       text
         .split('\n')

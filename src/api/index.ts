@@ -154,6 +154,7 @@ export {
   OLD_WORKER_FOLDERS,
   placesOf,
   type QueuePlace,
+  queuesOf,
   SEAL_REFUSALS,
 } from './queues/old-keys.ts';
 export { jobReference, referenceKindOf } from './queues/references.ts';

@@ -85,10 +85,15 @@ export function placesOf(key: Uint8Array): readonly QueuePlace[] {
   return places;
 }
 
+/** The namespace with `queue/`; undefined for a root of another form. */
+export function queuesOf(root: string): string | undefined {
+  return /^(.*queue\/)[^/]+\/$/s.exec(root)?.[1];
+}
+
 /** Each put and read asks, so it makes no string. */
 function hasStem(key: Uint8Array): boolean {
   for (let at = 0, last = key.length - STEM.length; at < last; at++) {
-    if (key[at] !== STEM[0]) continue;
+    if (key[at] !== 0x71) continue;
     let same = 1;
     while (same < STEM.length && key[at + same] === STEM[same]) same++;
     if (same === STEM.length) return true;

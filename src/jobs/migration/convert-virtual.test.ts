@@ -258,7 +258,7 @@ test('while an old worker lives on any queue, work waits with one warning, and c
     expect(await end()).toBe('a');
   }));
 
-test('a listener that resumes from before the conversion misses no change, and gets no false one', () =>
+test('a listener resumes from before the conversion, and gets no false change', () =>
   withQueue(async (scene) => {
     const { clerk } = scene;
     const { revision } = await clerk.put('before', '');

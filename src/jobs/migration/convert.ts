@@ -249,7 +249,7 @@ async function planStatuses({ store, calls }: OldKeys, rows: readonly OldRow[]):
   return await Promise.all(shares);
 }
 
-/** Carries over the pause. The recent starts wait for a worker, because only that knows the rate. */
+/** Carries over the pause. The recent starts wait for a worker, which knows the rate. */
 async function finish(queue: OldKeys): Promise<boolean> {
   const { store, keys, calls, pass } = queue;
   const paths = ['control/paused', 'control/rate', 'control/offset', CONVERSION_KEY];

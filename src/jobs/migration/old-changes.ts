@@ -11,7 +11,7 @@ import {
 } from '../format/index.ts';
 import { CONVERSION_KEY, fieldsIn, type OldStatus, STATUSES } from './old-format.ts';
 
-/* A listener may resume from a revision before the conversion. Each job had a key of its own then. */
+/* A listener may resume from before the conversion. Each status had a key of its own then. */
 
 type Event = WatchEvent<'bytes'>;
 

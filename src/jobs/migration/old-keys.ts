@@ -62,8 +62,8 @@ export class OldKeys {
   }
 
   /**
-   * The keys of all jobs, in the order of their conversion. That order decides among ready jobs from
-   * then on. An ordered group's active job must precede its line.
+   * The keys of all jobs, in the order of their conversion. That order decides among ready jobs
+   * from then on. An ordered group's active job must precede its line.
    */
   async *jobKeys(): AsyncGenerator<OldKey> {
     yield* this.keysIn('taken/');

@@ -7,9 +7,9 @@ import { fieldsIn } from './old-format.ts';
 import type { OldRow } from './old-keys.ts';
 
 /*
- * Up to 0.9.0, a queue stored its recent starts, but only its workers knew the rate. So the converter
- * keeps those starts on their lease, and the first worker with a rate books them. Otherwise an upgrade
- * would allow a whole period's starts again.
+ * Up to 0.9.0, a queue stored its recent starts, but only its workers knew the rate. So the
+ * converter keeps those starts on their lease, and the first worker with a rate books them.
+ * Otherwise an upgrade would allow a whole period's starts again.
  */
 
 export const STARTS_KEY = 'control/starts';
@@ -21,7 +21,7 @@ export type Rate = NonNullable<QueueSettings['rate']>;
 
 interface Starts {
   readonly takes: readonly (readonly [wallMs: number, jobs: number])[];
-  /** The first two takes are `[version, size]` and `[wallMs, reserved]`. Each version used `size`. */
+  /** The takes begin with `[version, size]` and `[wallMs, reserved]`. A version uses `size`. */
   readonly hasBlock: true;
 }
 
@@ -42,7 +42,7 @@ export function startsOf({ value, version }: OldRow): string {
 
 /**
  * A worker's first write, which seals its namespace. It books the old starts. It also applies the
- * limits of the settings, because a tool may have copied only that key. `own` is the worker's option.
+ * limits of the settings, because a tool may have copied only that key. `own` is its option.
  */
 export async function firstWriteOf(queue: Access, own: Rate | undefined): Promise<TxnRequest> {
   const { keys } = queue;

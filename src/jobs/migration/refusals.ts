@@ -39,9 +39,10 @@ export function refusedQueueOf(keys: Keys, { message }: KvError): Keys {
 /** The error for a user. It names the missing step, and `isUnconverted` still accepts it. */
 export function explainUnconverted(keys: Keys, cause: KvError): KvError {
   const other = refusedQueueOf(keys, cause);
+  const subject = other.root === keys.root ? 'it' : other.what;
   const said = {
     convert:
-      `${other.root === keys.root ? 'it' : other.what} is not converted to the format of 0.10.0 yet: ` +
+      `${subject} is not converted to the format of 0.10.0 yet: ` +
       'stop all workers of 0.9.0 in its namespace, and start a worker of 0.10.0 on it',
     stopWorkers:
       `it cannot be converted while ${other.what} has a worker of quorate 0.9.0 or older: ` +

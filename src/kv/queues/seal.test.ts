@@ -95,7 +95,7 @@ describe('the seal of a namespace', () => {
     expect(scene.tryRead(other)).toBe('ok');
   });
 
-  test('a living worker of an old release prevents the seal, and a copy of its key does not', () => {
+  test('a living old worker prevents the seal, and a copy of its key does not', () => {
     const scene = new Scene();
     const worker = put('queue/other/worker/w', '{"v":1,"holder":"host:1"}');
     scene.run({ ...worker, lease: WORKER });

@@ -13,6 +13,7 @@ import {
   type Operation,
   placesOf,
   type QueuePlace,
+  queuesOf,
   SEAL_REFUSALS,
   type Txn,
   type TxnOperation,
@@ -39,7 +40,6 @@ const NAME_CHARACTERS_MAX = 4_096;
 const FOLDERS = [...Object.keys(OLD_FOLDERS), CARRIED_FOLDER];
 /** The rest of these keys is an id, so only the whole folder is a prefix that a program uses. */
 const FLAT_FOLDERS = ['id/', 'failed/', 'control/unique/'];
-const NAMESPACE = /^(.*queue\/)[^/]+\/$/s;
 
 /** The moves and reads of one transaction, and whether it is the converter's. */
 export class SealCheck {
@@ -73,7 +73,7 @@ export class SealCheck {
     if (last !== null && (last.moves || !moves) && equalBytes(last.root, bytes)) return;
     this.#checked = { root: bytes, moves };
     const root = bytesKey(bytes);
-    const queues = NAMESPACE.exec(root)?.[1];
+    const queues = queuesOf(root);
     if (queues === undefined) return;
     if (rowOf(mvcc, SEALED, queues).value === null) yield* this.#seal(queues, root, moves);
     const mark = rowOf(mvcc, MARKED, root);
