@@ -26,7 +26,8 @@ test('each job commits once, and is heard once, under kill -9 of members, worker
   const count = async (prefix: string) =>
     (await clerk.range({ prefix }, { countOnly: true })).count;
   await clerk.put('revision', '0');
-  const kills = ['worker', 'listener', 'worker'].map((role) => supervise(() => run(role)));
+  const workerKills = [1, 2].map(() => supervise(() => run('worker')));
+  const killListener = supervise(() => run('listener'));
 
   for (let round = 0; round < rounds; round++) {
     const first = round * jobsPerRound;
@@ -34,17 +35,24 @@ test('each job commits once, and is heard once, under kill -9 of members, worker
     const adding = Promise.all(
       numbers.map((n) => jobs.add(n, { id: `${n}`, ...(n % 10 === 0 && { group: `${n % 990}` }) })),
     );
-    const untilShare = (share: number) =>
-      until(async () => (await count('commits/')) >= first + share * jobsPerRound);
-    await untilShare(0.1);
-    const leader = await killLeader();
-    for (const [at, kill] of kills.entries()) await untilShare(0.25 + 0.15 * at).then(kill);
-    await cluster.restart(leader);
-    await untilShare(0.7);
-    await Promise.all([cluster.restart(await killLeader()), adding]);
+    const untilShare = (prefix: string, share: number) =>
+      until(async () => (await count(prefix)) >= first + share * jobsPerRound);
+    const killOthers = async (): Promise<void> => {
+      await untilShare('commits/', 0.1);
+      const leader = await killLeader();
+      for (const [at, kill] of workerKills.entries())
+        await untilShare('commits/', 0.3 + 0.2 * at).then(kill);
+      await cluster.restart(leader);
+      await untilShare('commits/', 0.7);
+      await cluster.restart(await killLeader());
+    };
+    const killListeners = async (): Promise<void> => {
+      for (const share of [0.1, 0.5]) await untilShare('heard/', share).then(killListener);
+    };
+    await Promise.all([adding, killOthers(), killListeners()]);
+    await untilShare('heard/', 1);
   }
   const total = rounds * jobsPerRound;
-  await until(async () => (await count('heard/')) >= total);
   const { revision } = await clerk.range('any');
   await until(async () => Number(await clerk.get('revision')) >= revision);
 
