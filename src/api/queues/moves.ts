@@ -122,7 +122,10 @@ export interface TakeJobs {
   /** It stands for the worker. The jobs return to the queue when it ends. */
   readonly lease: bigint;
   readonly slots: number;
-  /** Unless it is empty, the take gives only those of these jobs that are ready, in this order. */
+  /**
+   * Unless it is empty, the take gives only those of these jobs that are ready, in this order.
+   * A job that waits in a group with a concurrency first takes the place of a ready one.
+   */
   readonly ids: readonly Uint8Array[];
   /** Above 0, the jobs are an *offer*. Each returns after this time, unless its worker reports. */
   readonly offerMs: number;

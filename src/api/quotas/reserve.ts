@@ -46,6 +46,7 @@ interface QueueWrite {
   readonly folder: string;
   readonly rest: string;
   readonly isMove: boolean;
+  readonly hasStatus?: boolean;
 }
 
 /** A command by which a worker registers, or gets on with a job. It has the job's own writes. */
@@ -71,7 +72,9 @@ export function workerCommandOf(operation: TxnOperation): WorkerCommand | null {
     isTransient: all.every((each) => each?.folder === 'checkpoint' || each?.folder === 'taken'),
     endFor(growthBytes) {
       if (growthBytes <= 0 || onlyTakes) return RESERVE_ENDS.freeing;
-      const isSmall = growthBytes <= SMALL_BYTES_MAX && !addsJob(writes);
+      // The journal has a copy of each status, until the next move.
+      const mostBytes = SMALL_BYTES_MAX * (writes.some(({ hasStatus }) => hasStatus) ? 2 : 1);
+      const isSmall = growthBytes <= mostBytes && !addsJob(writes);
       return isSmall ? RESERVE_ENDS.small : RESERVE_ENDS.adding;
     },
   };
@@ -121,7 +124,8 @@ function writeOfMove(root: Uint8Array, move: JobMove, at: number): QueueWrite {
   if (move.type === 'send' && move.value.length > (move.beforeMs > 0 ? ANSWER_BYTES_MAX : 0))
     return { ...put, folder: 'id', rest: '' };
   const isMove = !('status' in move || 'value' in move);
-  return { ...put, folder: 'taken', rest: '0'.repeat(15), isMove };
+  const hasStatus = 'status' in move && move.status.length > 0;
+  return { ...put, folder: 'taken', rest: '0'.repeat(15), isMove, hasStatus };
 }
 
 function parsed(write: Write, key: Uint8Array, isMove: boolean): QueueWrite | null {

@@ -1,4 +1,4 @@
-import { type JobList, type JobRecord, KvError } from '../../api/index.ts';
+import { type JobList, type JobRecord, KvError, type ReadJobs } from '../../api/index.ts';
 import { queueResultOf } from '../../client/internal.ts';
 import { grouped } from '../../work/index.ts';
 import { type Located, locate } from '../format/index.ts';
@@ -75,14 +75,15 @@ export function byPrecedence(a: string, b: string): number {
   return depthOf(b) - depthOf(a) || Number(a > b) - Number(a < b);
 }
 
-/** The first and the last jobs of these lists, by rank. Deep jobs are usually the last. */
+/** The first and last jobs of lists, by rank. Deep jobs are usually last. */
 export async function endsOf(
   queue: Access,
   lists: readonly JobList[],
+  only: Partial<Pick<ReadJobs, 'group'>> = {},
 ): Promise<Map<string, Located>> {
   const success = lists.flatMap((list) =>
     [false, true].map((descending) =>
-      readStep(queue.keys, { list, descending, limit: END_JOBS, isBrief: true }),
+      readStep(queue.keys, { ...only, list, descending, limit: END_JOBS, isBrief: true }),
     ),
   );
   const { results } = await queue.store.txn({ success }, queue.calls);

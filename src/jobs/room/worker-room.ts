@@ -104,7 +104,27 @@ export class WorkerRoom {
     if (gate?.isIdle && hasAmpleRoom(await gate.readUsage())) this.#excessRuns = 0;
     const ready = await endsOf(accessOf(this.#context), ['ahead', 'ready']);
     const chosen = await this.#choose([...ready.keys()].sort());
-    return chosen.slice(0, limit).flatMap((rank) => ready.get(rank)?.record.id ?? []);
+    return await this.#withDeeper(chosen.slice(0, limit).flatMap((rank) => ready.get(rank) ?? []));
+  }
+
+  /** The ids of these jobs, or of deeper ones that wait for their places in a group. */
+  async #withDeeper(places: readonly Located[]): Promise<Uint8Array[]> {
+    const lines = new Map<string | null, [string, Located][]>();
+    const ids: Uint8Array[] = [];
+    for (const { job, record, order } of places) {
+      if (record.groupConcurrency > 0 && !lines.has(job.group)) {
+        const ends = await endsOf(accessOf(this.#context), ['waiting'], { group: record.group });
+        lines.set(
+          job.group,
+          [...ends].sort(([a], [b]) => byPrecedence(b, a)),
+        );
+      }
+      const [rank = '', deeper] = lines.get(job.group)?.pop() ?? [];
+      const fits =
+        deeper !== undefined && deeper.record.groupConcurrency >= record.groupConcurrency;
+      ids.push((fits && depthOf(rank) > depthOf(order) ? deeper.record : record).id);
+    }
+    return ids;
   }
 
   #readForemost(): Promise<Foremost> {

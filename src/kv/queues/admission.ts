@@ -65,10 +65,10 @@ function fillGroup(queue: Queue, name: string, newcomer: Job | null): void {
 }
 
 /** An urgent job takes the place of the last ready job of its group, if that is less urgent. */
-function displace(queue: Queue, job: Job): void {
+function displace(queue: Queue, job: Job, priority = job.priority): void {
   const query = { scope: sized(job.group), limit: 1, descending: true };
   const [last] = queue.list('placed').first(query);
-  if (last === undefined || last.rank <= job.priority) return;
+  if (last === undefined || last.rank <= priority) return;
   const other = queue.job(last.id);
   queue.unlist(other);
   other.hasPlace = false;
@@ -76,6 +76,12 @@ function displace(queue: Queue, job: Job): void {
   queue.enlist(other, 'waiting');
   queue.unlist(job);
   admit(queue, job);
+}
+
+/** A take has named this job. If it waits, it gets the place of any ready job of its group. */
+export function advance(queue: Queue, job: Job): void {
+  const mayStart = job.state === 'waiting' && queue.group(job.group).busy <= job.groupConcurrency;
+  if (mayStart && !job.isOrdered) displace(queue, job, 0);
 }
 
 /** Lets others go on after the end of an unlisted job. A failed job stays the first of its key. */

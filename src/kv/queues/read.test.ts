@@ -47,6 +47,12 @@ test('a reference finds the jobs of a deduplication key, also restored ones', ()
   expect([q.job('b')?.after, q.take()]).toEqual([text('a'), 'a']);
 });
 
+test('a take can name a waiting job, which gets the place of a ready one', () => {
+  q.addAll('a b c', { group: 'g', groupConcurrency: 1 });
+  q.addAll('x y', { group: 'ordered' });
+  expect([q.take({ ids: ['c', 'b', 'y'] }), q.states('a x')]).toEqual(['c', 'waiting ready']);
+});
+
 test('a strict add that cannot replace its job refuses the transaction', () => {
   q.addAll('a', { deduplication: 'd', group: 'g' });
   const edit = { id: 'b', deduplication: 'd', group: 'h', replaces: true, isStrict: true };

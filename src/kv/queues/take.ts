@@ -1,5 +1,6 @@
 import { JOB_LIMITS, type JobMoveResult, type JobRecord, type TakeJobs } from '../../api/index.ts';
 import { bytesKey, EMPTY_BYTES } from '../../lib/index.ts';
+import { advance } from './admission.ts';
 import { workerRowOf } from './directory.ts';
 import type { Head } from './head.ts';
 import { bytesOfRecord, recordOf } from './job.ts';
@@ -86,6 +87,7 @@ function takeJobs(queue: Queue, move: TakeJobs, count: number): JobRecord[] {
     // The transaction is then refused. Jobs that are not ready could fill the memory first.
     if (context.tables.bytes > JOB_LIMITS.rowBytesMax) break;
     const job = queue.job(id);
+    advance(queue, job);
     if (job.state !== 'ready') continue;
     head.tookAhead = tookAhead;
     queue.unlist(job);

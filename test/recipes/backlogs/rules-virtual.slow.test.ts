@@ -34,11 +34,10 @@ test.each(QUOTAS)(
   },
 );
 
-test('with enough room, children run behind all parents, although history fills the quota', async () => {
+test('with enough room, parents and children take turns, although history fills the quota', async () => {
   const roomy = { quota: 'store', quotaBytes: 1_400 * KIB, options: {}, levels: PARENTS } as const;
   const { calls, roots } = await drained(roomy);
-  const children = roots.flatMap((root) => [0, 1, 2, 3].map((n) => `${root}.${n}`));
-  expect([...new Set(calls)]).toEqual([...roots, ...children]);
+  expect([...new Set(calls)].indexOf('19')).toBeLessThan(2 * roots.length);
 });
 
 test.each(QUOTAS)("a pipeline waits below a %s's quota, and repeats no handler", async (quota) => {

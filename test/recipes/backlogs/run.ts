@@ -1,6 +1,8 @@
 import { encodeAuthCommand } from '../../../src/api/index.ts';
 import type { Clerk, Transaction } from '../../../src/client/index.ts';
-import { hasCode, usagesOf } from '../../../src/client/internal.ts';
+import { hasCode, queueResultOf, usagesOf } from '../../../src/client/internal.ts';
+import { Keys } from '../../../src/jobs/index.ts';
+import { lengthsOf, readStep } from '../../../src/jobs/records/access.ts';
 import { SHORT_SHARE, WINDOW_SHARE } from '../../../src/jobs/room/policy.ts';
 import { utf8Bytes } from '../../../src/lib/index.ts';
 import { fanOut, type JobHandler, type JobRun, queue } from '../../../src/recipes/index.ts';
@@ -154,6 +156,19 @@ function startWorkers(clerk: Clerk, backlog: Backlog, outcome: Outcome, names: r
   };
 }
 
+/** One transaction reads all queues, because a job may add to a queue that was read before. */
+async function pendingIn(clerk: Clerk, names: readonly string[]): Promise<number> {
+  const { results } = await clerk.txn({
+    success: names.map((name) => readStep(new Keys(name), {})),
+  });
+  return results.reduce((sum, result) => {
+    const { ahead, ready, waiting, delayed, running } = lengthsOf(
+      queueResultOf('readJobs', result),
+    );
+    return sum + ahead + ready + waiting + delayed + running;
+  }, 0);
+}
+
 /** Adds the roots, and works until all queues are empty or nothing ends any more. */
 export async function drain(clerk: Clerk, backlog: Backlog): Promise<Outcome> {
   const share = async () =>
@@ -186,8 +201,7 @@ export async function drain(clerk: Clerk, backlog: Backlog): Promise<Outcome> {
     }
     outcome.peakShare = Math.max(outcome.peakShare, await share());
     if (!(await fits(clerk.put('unrelated', 'x'.repeat(looks))))) outcome.refusedPuts++;
-    const { entries } = await clerk.range({ prefix: 'queue/' }, { keysOnly: true });
-    outcome.pending = entries.filter(({ key }) => /\/(ready|line|later|taken)\//.test(key)).length;
+    outcome.pending = await pendingIn(clerk, names);
   }
   outcome.tookMs = Date.now() - startMs;
   for (const stop of stops) await stop();

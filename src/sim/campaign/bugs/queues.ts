@@ -34,8 +34,8 @@ const IN_MOVES: readonly Bug[] = [
     ['the move add lets a job pass the line of its group', 'group.waiting === 0 && ', ''],
     [
       'the move add displaces a job of equal priority',
-      'last.rank <= job.priority',
-      'last.rank < job.priority',
+      'last.rank <= priority',
+      'last.rank < priority',
     ],
     [
       'the move add ignores a lingering handler of its key',

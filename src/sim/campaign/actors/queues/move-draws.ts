@@ -64,7 +64,9 @@ export class MoveDraws {
       type: 'take',
       lease: this.#stream.pick(STEP_LEASES),
       slots: this.#stream.pick([0, 1, 1, 1, 2, 5]),
-      ids: this.#stream.chance(0.2) ? [1, 2].map(() => bytesOf(this.#job('ready').id)) : [],
+      ids: this.#stream.chance(0.2)
+        ? [1, 2].map(() => bytesOf(this.#job('ready', 'waiting').id))
+        : [],
       offerMs: this.#seldom(this.#duration()),
     }),
     report: () => ({ type: 'report', ...this.#fence('running'), ...this.#texts() }),

@@ -227,10 +227,10 @@ export class Moves {
     if (queue.isPaused) return { outcome: 'paused' };
     if (this.#isLimited()) return this.#rateRefusal() ?? { outcome: 'limited' };
     const jobs: Job[] = [];
-    while (jobs.length < slots && !this.#isLimited()) {
-      const wanted = ids.length === 0 ? inTurn(queue) : ids.map((id) => jobOf(queue, id));
-      const job = wanted.find((one) => one?.state === 'ready');
-      if (job === undefined) break;
+    for (const job of ids.length === 0 ? inTurn(queue) : ids.map((id) => jobOf(queue, id))) {
+      if (jobs.length === slots || this.#isLimited()) break;
+      if (job !== undefined) this.#admission.advance(job);
+      if (job?.state !== 'ready') continue;
       this.#countStart();
       if (ids.length === 0) queue.lastLane = job.isAhead ? 'ahead' : 'ready';
       queue.workers.set(lease, 'alive');

@@ -176,12 +176,18 @@ export class Admission {
     return placed.length < Math.max(1, groupConcurrency);
   }
 
-  #displace(job: Job): void {
+  /** A take has named this job. */
+  advance(job: Job): void {
+    const placed = this.#queue.jobs.filter((one) => one.group === job.group && one.hasPlace);
+    if (job.state === 'waiting' && placed.length <= job.groupConcurrency) this.#displace(job, 0);
+  }
+
+  #displace(job: Job, urgency = urgencyOf(job)): void {
     const ready = this.#queue.jobs.filter(
       (one) => one.group === job.group && one.state === 'ready' && !isOrdered(one),
     );
     const last = sorted(ready, urgencyOf, ({ order }) => order).at(-1);
-    if (last === undefined || isOrdered(job) || urgencyOf(last) <= urgencyOf(job)) return;
+    if (last === undefined || isOrdered(job) || urgencyOf(last) <= urgency) return;
     last.hasPlace = false;
     this.enter(last, 'waiting');
     this.#place(job);
