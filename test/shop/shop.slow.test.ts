@@ -48,7 +48,7 @@ const BUGS: [name: string, verdict: RegExp, plant: () => void][] = [
   ],
   [
     "an undo that takes a queue's keys for plain ones",
-    /was charged|until the queue is empty/,
+    /was charged|control\/queue .* cannot get its old value/,
     () => {
       vi.spyOn(recipeKeys, 'recipeOf').mockReturnValue(null);
       vi.spyOn(recipeKeys, 'parseKey').mockReturnValue(null);
