@@ -101,7 +101,7 @@ export class FanOutLog {
   }
 
   async #move(events: readonly Entry[]): Promise<void> {
-    const { context, taken } = this.#call;
+    const { context } = this.#call;
     const keys = this.#keys;
     const pending = new Set(this.pending);
     const state = { ...this.state, ends: [...this.state.ends] };
