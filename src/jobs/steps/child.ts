@@ -210,7 +210,7 @@ export class Child {
 
   /** Forgets an earlier failure, and retries the child. False if there is no such job any more. */
   async #revive(child: JobAddress): Promise<boolean> {
-    const { context, taken, stop } = this.#call;
+    const { context, stop } = this.#call;
     const { clerk, keys } = context;
     for (let event = await this.#event(); event !== null; event = await this.#event()) {
       if (storedEventOf(keys, event).caught === undefined) return true;
