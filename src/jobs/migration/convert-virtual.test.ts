@@ -2,6 +2,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import type { Clerk } from '../../client/index.ts';
 import { queue, type WorkOptions, watchJobs } from '../../recipes/index.ts';
+import { beforeTxn } from '../../recipes/testing/races.ts';
 import { Keys } from '../format/index.ts';
 import { collectWarnings, HOUR_MS, type Scene, withQueue } from '../testing/job-scene.ts';
 import { convertQueue, passesFor } from './index.ts';
@@ -227,6 +228,16 @@ test('several converters and large jobs leave each job once, in order', () =>
       await store(scene.clerk, old('ready/', at, id, { stack: padding(at) }));
     await Promise.all([1, 2, 3].map(() => convertQueue(scene.clerk, new Keys('q'))));
     expect(await starts(scene)).toEqual(ids);
+  }));
+
+test('a slow converter does not bring back a job that has gone since its read', () =>
+  withQueue(async ({ clerk, jobs }) => {
+    await store(clerk, old('ready/', 1, 'a'));
+    const compares = passesFor(Buffer.from(`${ROOT}id/a`));
+    const success = ['ready/', 'id/'].map((folder) => ({ delete: { prefix: ROOT + folder } }));
+    beforeTxn(clerk, () => clerk.txn({ compares, success }), 'restore');
+    await jobs.add('new');
+    expect(await jobs.status('a')).toBeNull();
   }));
 
 test('adds that meet the conversion keep the order of their calls', () =>

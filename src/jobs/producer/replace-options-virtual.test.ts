@@ -40,11 +40,13 @@ test.each<[AddOptions, AddOptions]>([
   [{ group: 'g' }, { delayMs: 5_000 }],
   [{ group: 'g' }, { priority: 1 }],
 ])('replacing a job of %j with %j is refused', (first, second) =>
-  withQueue(async ({ jobs }) => {
+  withQueue(async ({ clerk, jobs }) => {
     const { id } = await jobs.add(1, { ...first, deduplication });
     await expect(jobs.add(2, { ...second, deduplication })).rejects.toThrow(
       'cannot change the group',
     );
+    const inTx = clerk.atomically((tx) => jobs.add(2, { ...second, deduplication, tx }));
+    await expect(inTx).rejects.toThrow('cannot change the group');
     expect(await jobs.inspect(id)).toMatchObject({ data: 1 });
   }),
 );

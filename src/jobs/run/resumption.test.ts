@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest';
-import { queueOutcome } from '../../client/queue-steps.ts';
 import type { WorkerContext } from './context.ts';
 import { type MemoryWait, type Next, Resumption } from './resumption.ts';
 import type { Slot } from './slots.ts';
@@ -14,13 +13,11 @@ function sceneOf({ isPaused = false, isStopped = false, booking = Promise.resolv
   };
   const options = { rate: {}, signal: isStopped ? AbortSignal.abort() : signal };
   const queue = { isPaused };
-  const clerk = {
-    txn: async () => ({ results: [queueOutcome(Object({ type: 'readJobs', ...queue }))] }),
-  };
   const resumption = new Resumption({
-    context: { clerk, keys: {}, options } as unknown as WorkerContext,
+    context: { options } as unknown as WorkerContext,
     slot: { reclaim: () => noted('slot', null) } as unknown as Slot,
     bookStart: () => noted('rate', booking),
+    lookAtQueue: async () => queue,
     checkFence: async () => noted('fence', undefined),
   });
   const after = (wait: MemoryWait | null, next: Next = 'work') => {
