@@ -1,5 +1,5 @@
 import { eitherOf } from '../../client/internal.ts';
-import { accessOf, type WorkerContext } from './context.ts';
+import type { WorkerContext } from './context.ts';
 import type { Holder, Slot } from './slots.ts';
 
 /*
@@ -50,7 +50,10 @@ export interface RunParts extends Holder {
 /** Waits until the rate allows a start, and counts it. False if the signal has aborted. */
 export type BookStart = (signal: AbortSignal) => Promise<boolean>;
 
-type Parts = Pick<RunParts, 'context' | 'slot' | 'checkFence'> & { readonly bookStart: BookStart };
+type Parts = Pick<RunParts, 'context' | 'slot' | 'checkFence'> & {
+  readonly bookStart: BookStart;
+  readonly lookAtQueue: (signal: AbortSignal) => Promise<{ readonly isPaused: boolean }>;
+};
 
 /** The one way back from the waits of one run. */
 export class Resumption {
@@ -96,7 +99,7 @@ export class Resumption {
   }
 
   async #check(request: Request, waits: MemoryWait[], needsStart: boolean): Promise<void> {
-    const { context, bookStart, checkFence } = this.#parts;
+    const { context, bookStart, checkFence, lookAtQueue } = this.#parts;
     const { options } = context;
     if (needsStart && options.rate !== undefined && (request.mustFinish || !this.mustEnd)) {
       const either = eitherOf(request.signal, request.mustFinish ? undefined : options.signal);
@@ -104,7 +107,7 @@ export class Resumption {
     }
     if (waits.length === 0) return;
     const mayEnd = waits.some((wait) => MAY_END_RUN[wait]);
-    const pause = mayEnd ? accessOf(context, request.signal).look() : null;
+    const pause = mayEnd ? lookAtQueue(request.signal) : null;
     const [queue] = await Promise.all([pause, checkFence()]);
     if (mayEnd && (queue?.isPaused === true || options.signal?.aborted === true))
       this.mustEnd = true;

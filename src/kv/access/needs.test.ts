@@ -4,6 +4,7 @@ import {
   encodeAlarmCommand,
   encodeCall,
   encodeReceipt,
+  MOVES,
   type Operation,
   type Query,
   READ_JOBS,
@@ -38,7 +39,10 @@ const STEPS: Table<TxnOperation> = {
   ],
   increment: [[{ ...increment, lease }, 'read k', 'write k', 'write leased']],
   move: [[{ ...move, lease }, 'read k', 'write k', 'read to', 'write to', 'write leased']],
-  jobs: [[{ type: 'jobs', root: text('k'), moves: [] }, 'read k', 'write k']],
+  jobs: [
+    [{ type: 'jobs', root: text('k'), moves: [MOVES.book] }, 'read k', 'write k'],
+    [{ type: 'jobs', root: text('k'), moves: [{ ...MOVES.add, id: text('a') }] }, 'write k'],
+  ],
   readJobs: [[{ ...READ_JOBS, root: text('k') }, 'read k']],
   txn: [[txn([compare('k', 'version', 'equal', 0)], []), 'read k']],
 };

@@ -1,5 +1,5 @@
 import { beforeEach, expect, test } from 'vitest';
-import type { Operation } from '../../api/index.ts';
+import { JOB_LIMITS, type Operation } from '../../api/index.ts';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { QueueScene } from '../../kv/testing/queue-scene.ts';
 import { QueueTicks } from './queue-ticks.ts';
@@ -63,7 +63,9 @@ test('a done job expires in an idle cluster, whose entries meanwhile keep log ti
   clock.advance(32_000);
   expect([q.states('a'), new Set(sent)]).toEqual(['done', new Set(['skip'])]);
   clock.advance(33_000);
-  expect([q.states('a'), q.machine.queueTimes]).toEqual(['none', null]);
+  expect(q.states('a')).toBe('none');
+  clock.advance(3 * JOB_LIMITS.idleMs);
+  expect(q.machine.queueTimes).toBeNull();
 });
 
 test('a follower sends no tick, and a refused one is repeated after a pause', () => {

@@ -1,8 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { expect } from 'vitest';
-import { slow } from '../io/testing/tiers.ts';
+import { expect, test } from 'vitest';
 import { fanOut, type JobHandler, type JobHandlers, queue } from '../recipes/index.ts';
 import { down, HOUR_MS, withQueue } from './testing/job-scene.ts';
 
@@ -13,7 +12,7 @@ const handlers: JobHandlers = {
   plain: ({ data }) => data,
 };
 
-slow('the jobs of the fixture finish', () =>
+test('the jobs of the fixture finish', () =>
   withQueue(async ({ clerk, jobs, end }) => {
     const stop = new AbortController();
     for (const [key, value] of Object.entries(JSON.parse(readFileSync(FIXTURE, 'utf8'))))
@@ -30,10 +29,9 @@ slow('the jobs of the fixture finish', () =>
     );
     stop.abort();
     await working;
-  }),
-);
+  }));
 
-slow('a call of fanOut that release 0.6.0 has begun finishes', () =>
+test('a call of fanOut that release 0.6.0 has begun finishes', () =>
   withQueue(async ({ clerk, work, end }) => {
     const text = readFileSync(new URL('golden/format-1-fan-out.json', import.meta.url), 'utf8');
     for (const [key, value] of Object.entries(JSON.parse(text)))
@@ -44,10 +42,9 @@ slow('a call of fanOut that release 0.6.0 has begun finishes', () =>
     });
     work(() => 'new', {}, queue(clerk, 'parts'));
     expect(await end()).toEqual(['x'.repeat(500), 'JOB_FAILED', 2, 'new', 'new']);
-  }),
-);
+  }));
 
-slow('a job finishes that has waited for a call, after a retry and an added step', () =>
+test('a job finishes that has waited for a call, after a retry and an added step', () =>
   withQueue(async ({ clerk, work, end }) => {
     const text = readFileSync(new URL('golden/format-1-replay.json', import.meta.url), 'utf8');
     for (const [key, value] of Object.entries(JSON.parse(text)))
@@ -60,5 +57,4 @@ slow('a job finishes that has waited for a call, after a retry and an added step
     work(handler);
     work(({ data }) => data, {}, queue(clerk, 'parts'));
     expect(await end()).toEqual(['y', 'x']);
-  }),
-);
+  }));
