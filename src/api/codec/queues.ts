@@ -122,6 +122,7 @@ const RECORD: Codec<JobRecord> = new MessageType('JobRecord', {
   lacksSteps: flag(20),
   takes: uint(21),
   after: bytes(22),
+  seq: uint(23),
 });
 
 const MOVE_RESULT: Codec<JobMoveResult> = new MessageType('JobMoveResult', {

@@ -287,6 +287,8 @@ export interface JobRecord extends JobFields, JobFence, JobTexts {
   readonly lacksSteps: boolean;
   /** Its takes so far, with the present one. 0 for a done job. */
   readonly takes: number;
+  /** It rises with each add to the queue, and gives the job's place in its group. */
+  readonly seq: number;
   /** In a read: the id of the job that this successor waits for. */
   readonly after: Uint8Array;
 }

@@ -55,7 +55,7 @@ const { type, isAhead, replaces, delayMsMax, isStrict, ...FIELDS } = MOVES.add;
 const RECORD: JobRecord = {
   ...FIELDS,
   ...{ revision: 0, status: FIELDS.body, state: 'ready', awaits: [], lease: 0n, losses: 0 },
-  ...{ steps: [], lacksSteps: false, takes: 0, after: FIELDS.id },
+  ...{ steps: [], lacksSteps: false, takes: 0, seq: 0, after: FIELDS.id },
 };
 const steps = few(fc.record({ name: bytes, modRevision: uint, value: bytes }));
 const jobs = few(like(RECORD, { keepHistory, state: fc.constantFrom(...JOB_STATES), steps }));

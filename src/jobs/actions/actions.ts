@@ -508,17 +508,17 @@ export async function retryAllJobs(
     return false;
   };
   // The first job that returns begins its group, so such jobs return last, in their old order.
-  const grouped: JobPlace[] = [];
-  const mayGoNow = ({ job, order }: Located): boolean => {
+  const grouped: { id: string; seq: number }[] = [];
+  const mayGoNow = ({ job, record }: Located): boolean => {
     if (orderedGroupOf(job) === null || grouped.length === SORTED_RETRIES_MAX) return true;
-    grouped.push({ id: job.id, order });
+    grouped.push({ id: job.id, seq: record.seq });
     return false;
   };
   const pages = queue.pages({ list: 'failed', limit: PARALLEL_CHANGES_MAX });
   let count = await changePages(pages, 0, ({ places }) =>
     places.map(({ job }) => planRetry(queue, job.id, options, mayGoNow).then(apply)),
   );
-  grouped.sort((a, b) => (a.order < b.order ? -1 : 1));
+  grouped.sort((a, b) => a.seq - b.seq);
   while (grouped.length > 0) {
     const ids = grouped.splice(0, PARALLEL_CHANGES_MAX);
     const plans = ids.map(({ id }) => planRetry(queue, id, options));

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { type AddOptions, type Queue, workflow } from '../../recipes/index.ts';
 import { down, HOUR_MS, withJob, withQueue } from '../testing/job-scene.ts';
 
@@ -110,4 +110,21 @@ test('an unknown job gives false, and an ordered group or a wrong number is refu
     await expect(jobs.changePriority('a', 1)).rejects.toThrow('would break the order');
     for (const wrong of [0, undefined, { priority: 1 }])
       await expect(jobs.changePriority('a', wrong as number)).rejects.toThrow('priority: expected');
+  }));
+
+test("retryAll keeps a group's order, whatever the clocks of its producers said", () =>
+  withQueue(async ({ jobs, work, end }) => {
+    for (const id of 'cab') {
+      const clock = vi.spyOn(Date, 'now').mockReturnValue(Date.now() - (id === 'a' ? 5_000 : 0));
+      const added = jobs.add(null, { id, group: 'g' });
+      clock.mockRestore();
+      await added;
+    }
+    const stop = work(down, { attempts: 1, onError() {} });
+    await end('b').then(stop);
+    await jobs.retryAll();
+    const started: string[] = [];
+    work(({ id }) => void started.push(id));
+    await Promise.all([...'abc'].map((id) => end(id)));
+    expect(started.join('')).toBe('cab');
   }));

@@ -5,7 +5,9 @@ import { queue, type WorkOptions, watchJobs } from '../../recipes/index.ts';
 import { beforeTxn } from '../../recipes/testing/races.ts';
 import { Keys } from '../format/index.ts';
 import { collectWarnings, HOUR_MS, type Scene, withQueue } from '../testing/job-scene.ts';
+import { seal } from './convert.ts';
 import { convertQueue, passesFor } from './index.ts';
+import { OldKeys as OldKeysOf } from './old-keys.ts';
 
 const ROOT = 'queue/q/';
 const DAY_MS = 24 * HOUR_MS;
@@ -250,6 +252,31 @@ test('adds that meet the conversion keep the order of their calls', () =>
     }
     await Promise.all(adds);
     expect((await starts(scene)).filter(Number.isInteger)).toEqual(adds.map((_, at) => at));
+  }));
+
+test('adds keep their order while another process seals the namespace', () =>
+  withQueue(async (scene) => {
+    const { clerk, jobs } = scene;
+    await clerk.put('queue/other/id/x', '{"v":1,"state":"done","attempts":1}');
+    const adds = [jobs.add(0, { group: 'g' })];
+    // The seal lands between the two adds, and the first refusal is still on its way.
+    await new Promise((resolve) => process.nextTick(resolve));
+    const sealing = seal(new OldKeysOf(clerk, new Keys('other'), {}));
+    adds.push(jobs.add(1, { group: 'g' }));
+    await Promise.all([sealing, ...adds]);
+    expect(await starts(scene)).toEqual([0, 1]);
+  }));
+
+test("a group's failed jobs keep their places, before its line", () =>
+  withQueue(async (scene) => {
+    const failed = ['c', 'a', 'b'].map((id, at) => {
+      const job = { id, group: 'g', attempts: 1, addedMs: 1, keepMs: 600_000, data: id };
+      return { [`failed/${id}`]: { ...job, error: 'no', order: orderOf(at + 1), failedMs: 8 } };
+    });
+    const active = old('ready/', 4, 'd', { group: 'g' });
+    await store(scene.clerk, ...failed, active, old('line/g/', 5, 'e', { group: 'g' }));
+    await scene.jobs.retryAll();
+    expect((await starts(scene)).join('')).toBe('dcabe');
   }));
 
 test('while an old worker lives on any queue, work waits with one warning, and calls name it', () =>

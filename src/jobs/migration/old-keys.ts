@@ -2,7 +2,7 @@ import { CONVERTER_KEY, isOldValue, placesOf } from '../../api/index.ts';
 import type { CallOptions, Clerk, Condition, Span, Step } from '../../client/index.ts';
 import { utf8Bytes } from '../../lib/index.ts';
 import { afterFolder, type Keys } from '../format/index.ts';
-import { LANE_SEPARATOR, sortedPartOf } from './old-format.ts';
+import { fieldsIn, LANE_SEPARATOR, sortedPartOf } from './old-format.ts';
 
 /* Reads the old keys of one queue, which a sealed namespace refuses to all others. */
 
@@ -11,6 +11,9 @@ export const STEPS_MAX = 120;
 
 /** So many delayed jobs get their places among the ready ones. Later ones follow those. */
 const MERGED_KEYS_MAX = 20_000;
+
+/** As many as `retryAll` keeps in order. */
+const SORTED_FAILURES_MAX = 100_000;
 
 const DECODER = new TextDecoder();
 
@@ -66,6 +69,7 @@ export class OldKeys {
    * from then on. An ordered group's active job must precede its line.
    */
   async *jobKeys(): AsyncGenerator<OldKey> {
+    yield* await this.#failedInGroups();
     yield* this.keysIn('taken/');
     await using delayed = this.keysIn('later/');
     const soon: OldKey[] = [];
@@ -84,6 +88,21 @@ export class OldKeys {
     yield* delayed;
     yield* this.keysIn('line/');
     yield* this.keysIn('failed/');
+  }
+
+  /** A retry must find the old place of such a job, which was before the rest of its group. */
+  async #failedInGroups(): Promise<OldKey[]> {
+    const { root } = this.keys;
+    const span = { from: `${root}failed/\0`, to: afterFolder(`${root}failed/`) };
+    const failed: { path: string; order: string }[] = [];
+    for await (const { key, value } of this.store.scan(span, { ...this.calls, as: 'bytes' })) {
+      const { group, order } = fieldsIn<{ group: unknown; order: unknown }>(DECODER.decode(value));
+      if (typeof group !== 'string') continue;
+      const path = DECODER.decode(key.subarray(utf8Bytes(root).length));
+      if (failed.push({ path, order: String(order) }) === SORTED_FAILURES_MAX) break;
+    }
+    failed.sort((a, b) => (a.order < b.order ? -1 : 1));
+    return failed.map(({ path }) => ({ path, run: path }));
   }
 
   /** The keys of a folder. The lanes of a group are merged into the order of their jobs. */

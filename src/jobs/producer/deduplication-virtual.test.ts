@@ -187,3 +187,21 @@ test('an edit does not replace the data of a job that has begun and sleeps', () 
     const second = await edit('new');
     expect([await end(first.id), await end(second.id)]).toEqual(['old', 'new']);
   }));
+
+test('in a transaction, an add that meets its own id leaves the key to the next add', () =>
+  withQueue(async ({ clerk, jobs, work, end }) => {
+    work(({ data }) => data);
+    await jobs.add(1, { id: 'a', ...once });
+    await end('a');
+    const outcomes = await clerk.atomically(async (tx) => [
+      await jobs.add(1, { id: 'a', ...once, tx }),
+      await jobs.add(2, { id: 'b', ...once, tx }),
+      await jobs.add(3, { id: 'c', ...once, tx }),
+    ]);
+    expect(outcomes.map(({ id, added }) => `${id} ${added}`)).toEqual([
+      'a false',
+      'b true',
+      'b false',
+    ]);
+    expect(await end('b')).toBe(2);
+  }));

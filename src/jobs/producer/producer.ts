@@ -76,6 +76,8 @@ export class Producer {
   #turn: Turn | null = null;
   #count = 0;
   #commands = 0;
+  /** Set while adds wait for the first look at the queue. */
+  #opening: Promise<void> | null = null;
   readonly #source = new AddSource();
   readonly #window: RequestWindow;
 
@@ -182,6 +184,14 @@ export class Producer {
   /** Settles each request. */
   async #send(requests: Request[], calls: Calls, route: Route, number: number): Promise<void> {
     const keys = this.#keys;
+    // An unconverted queue refuses a command, whose repeat would follow later ones. So adds that
+    // keep an order wait for one read. If that fails, their own commands report the cause.
+    if (!requests.every(({ fresh }) => isFree(fresh)))
+      this.#opening ??= openQueue(this.#context, keys, calls())?.catch(() => {}) ?? null;
+    if (this.#opening !== null) {
+      await this.#opening;
+      this.#opening = null;
+    }
     try {
       const success = [
         movesOn(
@@ -201,9 +211,7 @@ export class Producer {
     } catch (error) {
       for (const request of requests) {
         const { fresh, resolve, reject } = request;
-        // A repeat must not overtake a later add of its group or key.
-        const isFree = (orderedGroupOf(fresh.job) ?? fresh.job.deduplication) == null;
-        const mayRepeat = requests.length > 1 && (isFree || number === this.#commands);
+        const mayRepeat = requests.length > 1 && (isFree(fresh) || number === this.#commands);
         if (!isRefusal(error)) reject(error);
         else if (mayRepeat) void this.#send([request], calls, route, number);
         else resolve(this.#unlessNew(fresh, calls, error));
@@ -225,11 +233,18 @@ export class Producer {
       await openQueue(this.#context, this.#keys, calls());
       // The transaction must not overtake an earlier add of the same group.
       this.#endTurn();
-      if (orderedGroupOf(fresh.job) !== null)
+      if (orderedGroupOf(fresh.job) !== null) {
+        await this.#opening;
         await fresh.source.routeTo(this.#window).untilSent(calls);
+      }
       return await planAdd(new Access(this.#store, this.#keys, calls()), fresh);
     });
   }
+}
+
+/** False if this add must keep its place among those of its group or key. */
+function isFree({ job }: NewJob): boolean {
+  return (orderedGroupOf(job) ?? job.deduplication) == null;
 }
 
 function outcomeOf({ job }: NewJob, result: JobMoveResult): AddOutcome {

@@ -35,6 +35,7 @@ test.each([false, true])(
   'adds of separate objects with one key share a command; replace: %s',
   (replace) =>
     withQueue(async ({ clerk }) => {
+      await queue(clerk, 'q').add(0, { deduplication: { id: 'first' } });
       const txn = vi.spyOn(clerk, 'txn');
       const add = () => queue(clerk, 'q').add(0, { deduplication: { id: 'all', replace } });
       const adds = upTo(3).map(add);

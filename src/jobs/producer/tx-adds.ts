@@ -100,7 +100,10 @@ export class TxAdds {
         id,
         settled.then((own) => (own?.id === id ? own : (sameId ?? null))),
       );
-    if (key !== undefined) this.#byKey.set(key, settled);
+    // An add that has met its own id says nothing about the key.
+    const ofKey = (own: AddOutcome | null) =>
+      own !== null && (own.added || own.id !== id) ? own : (sameKey ?? null);
+    if (key !== undefined) this.#byKey.set(key, settled.then(ofKey));
     return (await adding).shown;
   }
 

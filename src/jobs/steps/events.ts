@@ -20,10 +20,11 @@ export class Events {
   readonly #call: Call;
   readonly #store: CheckpointStore;
   readonly #prefix: string;
-  /** The names of all events up to `#presentRevision`. Some may have been deleted since. */
+  /** After a listing: all events up to `#presentRevision`. Some may have been deleted since. */
   readonly #present = new Set<string>();
   #presentRevision = 0;
   #isFollowing = false;
+  #hasListed = false;
   readonly #arrived = new Map<string, Arrived>();
 
   constructor(call: Call, store: CheckpointStore) {
@@ -69,9 +70,10 @@ export class Events {
 
   async #list(): Promise<void> {
     // A job with many events must not list them all for each new one.
-    if (this.#isFollowing && this.#present.size >= STORED_NAMES_MAX) return;
+    if (this.#hasListed && this.#isFollowing && this.#present.size >= STORED_NAMES_MAX) return;
     const prefix = this.#prefix;
     const { entries, revision } = await this.#queue.range({ prefix }, { keysOnly: true });
+    this.#hasListed = true;
     for (const { key } of entries) this.#present.add(key.slice(prefix.length));
     this.#presentRevision = Math.max(this.#presentRevision, revision);
   }
@@ -79,8 +81,9 @@ export class Events {
   /** Looks for one event. It needs no read for one that cannot have come up to `revision`. */
   async find(name: string, revision = Infinity): Promise<Arrived | null> {
     const known = this.get(name);
-    if (known !== null || (revision <= this.#presentRevision && !this.#present.has(name)))
-      return known;
+    const isAbsent =
+      this.#hasListed && revision <= this.#presentRevision && !this.#present.has(name);
+    if (known !== null || isAbsent) return known;
     return await this.#fetch(name);
   }
 

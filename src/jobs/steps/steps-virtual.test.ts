@@ -5,7 +5,7 @@ import {
   SimpleSpanProcessor,
   TracerProvider,
 } from '@opentelemetry/sdk-trace';
-import { expect, onTestFinished, vi } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { expire } from '../../../test/recipes/store.ts';
 import type { Clerk } from '../../client/index.ts';
 import { slow, some } from '../../io/testing/tiers.ts';
@@ -17,7 +17,14 @@ import {
   type WorkOptions,
   withLock,
 } from '../../recipes/index.ts';
-import { collectWarnings, down, HOUR_MS, type Scene, withJob } from '../testing/job-scene.ts';
+import {
+  collectWarnings,
+  down,
+  HOUR_MS,
+  type Scene,
+  withJob,
+  withQueue,
+} from '../testing/job-scene.ts';
 
 const warnings = collectWarnings();
 
@@ -347,3 +354,21 @@ slow('runs are spans that link to the add, and attempts are their children', asy
   );
   expect(details).toEqual(['send', 'call', 'call', 'process', 'process', 'send', 'process']);
 });
+
+test('an event from before the take still counts after many others have come', () =>
+  withQueue(async ({ clerk, jobs, work }) => {
+    await jobs.add(null, { id: 'a' });
+    for (const name of ['paid', 'address']) await jobs.send('a', name, name);
+    work(async (_, { waitFor, step }) => {
+      const cancel = waitFor('cancel');
+      await Promise.race([waitFor('paid'), cancel]);
+      await step('pack', () => wait(2_000));
+      return await waitFor('address');
+    });
+    await wait(1_000);
+    await clerk.atomically(async (tx) => {
+      for (let n = 0; n < 25; n++) await jobs.send('a', `item-${n}`, n, { tx });
+    });
+    await wait(60_000);
+    expect(await jobs.status('a')).toMatchObject({ result: 'address' });
+  }));

@@ -117,7 +117,7 @@ function hasBegun(job: Job): boolean {
 
 function restoreOf(queue: Queue, job: Job): RestoreJob {
   assert(job.state !== null, 'a listed job has no row');
-  const { revision, state, lease, steps, lacksSteps, after, ...fields } = recordOf(
+  const { revision, state, lease, steps, lacksSteps, seq, after, ...fields } = recordOf(
     job,
     job.state,
     queue.dataOf(job),

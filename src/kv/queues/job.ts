@@ -147,6 +147,7 @@ export function recordOf(job: Job, state: JobRecordState, data: Uint8Array): Ope
     steps: [],
     lacksSteps: false,
     takes: job.takes,
+    seq: job.seq,
     after: EMPTY_BYTES,
   };
 }

@@ -14,8 +14,6 @@ type Stored = Texts<Omit<JobRecord, 'steps' | 'lacksSteps'>>;
 
 /** A job of the model, or the stand-in for a lingering handler. */
 export interface Job extends Mutable<Stored> {
-  /** Its rank among the adds. */
-  order: number;
   /** The rank of its last change of state. */
   since: number;
   hasBegun: boolean;
@@ -73,7 +71,7 @@ export const NO_JOB: Readonly<Job> = {
   awaits: [],
   lease: 0n,
   losses: 0,
-  order: 0,
+  seq: 0,
   since: 0,
   hasBegun: false,
   isAhead: false,
@@ -86,7 +84,7 @@ export const NO_JOB: Readonly<Job> = {
 };
 
 export function recordOf(job: Job): JobRecord {
-  const { order, since, hasBegun, isAhead, hasPlace, claim, events, endMs, ...stored } = job;
+  const { since, hasBegun, isAhead, hasPlace, claim, events, endMs, ...stored } = job;
   return {
     ...stored,
     id: bytesOf(job.id),

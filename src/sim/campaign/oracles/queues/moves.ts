@@ -138,11 +138,12 @@ export class Moves {
       return { outcome: this.#replace(last, add), id: last.id };
     }
     const { type, replaces, delayMsMax, isStrict, ...fields } = add;
-    const job = { ...NO_JOB, ...fields, order: ++queue.counter };
+    const job = { ...NO_JOB, ...fields, seq: queue.adds };
     if (job.group === '') job.groupConcurrency = 0;
     if (last !== undefined && isOrdered(job) && last.groupConcurrency > 0) {
       return { outcome: 'otherGroup', id: last.id };
     }
+    queue.adds++;
     queue.jobs.push(job);
     if (add.deduplication !== '') this.#claim(job, last === undefined ? 'holder' : 'successor');
     this.#admission.admit(job);
@@ -154,7 +155,7 @@ export class Moves {
     const queue = this.#queue;
     if (jobOf(queue, move.id) !== undefined) return 'exists';
     const { type, state, events, takes, hasSteps, doneKeepMs, holdsKey, ...fields } = move;
-    const job: Job = { ...NO_JOB, ...fields, order: ++queue.counter };
+    const job: Job = { ...NO_JOB, ...fields, seq: queue.adds++ };
     if (job.group === '') job.groupConcurrency = 0;
     job.isAhead ||= job.hasBegun;
     const [first, second] = this.#admission.holdersOf(job.deduplication);
@@ -317,7 +318,7 @@ export class Moves {
     const id = handlerIdOf(job);
     if (state !== 'running' || lingerMs === 0 || !isLimited || jobOf(queue, id)) return;
     const endMs = this.#around.logMs + lingerMs;
-    const handler = { ...NO_JOB, id, lease, group, deduplication, endMs, order: ++queue.counter };
+    const handler = { ...NO_JOB, id, lease, group, deduplication, endMs, seq: queue.adds++ };
     handler.hasPlace = group !== '';
     queue.jobs.push(handler);
     this.#admission.enter(handler, 'stopping');
@@ -384,7 +385,7 @@ export class Moves {
     const over = sorted(
       held().filter(isOver),
       ({ endMs }) => endMs ?? 0,
-      ({ order }) => order,
+      ({ seq }) => seq,
     );
     for (const job of over) this.#giveBack(job);
     for (const job of list('delayed')) if (job.dueMs > 0 && job.dueMs <= wallMs) this.#wake(job);

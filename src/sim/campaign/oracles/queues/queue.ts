@@ -13,6 +13,7 @@ export interface Queue {
   lastLane: 'ahead' | 'ready';
   /** The source of `order` and `since`. */
   counter: number;
+  adds: number;
   /** The log time at which an empty queue announces its end, or has done that. */
   idle: { readonly untilMs: number; readonly isClosed: boolean } | null;
 }
@@ -27,6 +28,7 @@ export function newQueue(): Queue {
     workers: new Map(),
     lastLane: 'ready',
     counter: 0,
+    adds: 0,
     idle: null,
   };
 }
@@ -63,7 +65,7 @@ export function listOf({ jobs }: Queue, list: JobList | 'all'): Job[] {
     if (list === 'all') return state !== 'stopping';
     return list === (state === 'ready' && isAhead ? 'ahead' : state);
   });
-  return sorted(found, ...RANKS[list], ({ order }) => order);
+  return sorted(found, ...RANKS[list], ({ seq }) => seq);
 }
 
 /** The ready jobs as takes give them. */
@@ -186,7 +188,7 @@ export class Admission {
     const ready = this.#queue.jobs.filter(
       (one) => one.group === job.group && one.state === 'ready' && !isOrdered(one),
     );
-    const last = sorted(ready, urgencyOf, ({ order }) => order).at(-1);
+    const last = sorted(ready, urgencyOf, ({ seq }) => seq).at(-1);
     if (last === undefined || isOrdered(job) || urgencyOf(last) <= urgency) return;
     last.hasPlace = false;
     this.enter(last, 'waiting');
