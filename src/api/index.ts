@@ -149,6 +149,7 @@ export * from './queues/moves.ts';
 export {
   CARRIED_FOLDER,
   CONVERTER_KEY,
+  holdsOldJobs,
   isOldValue,
   OLD_FOLDERS,
   OLD_WORKER_FOLDERS,

@@ -1,6 +1,7 @@
 import {
   CARRIED_FOLDER,
   type ChangeEvent,
+  holdsOldJobs,
   isInside,
   isOldValue,
   isSingleKey,
@@ -24,7 +25,6 @@ import { changesOf, type UndoStore } from './store.ts';
  * what was deleted by someone else than the recipe, and that returns as it was at its deletion.
  */
 
-const JOB_FOLDERS = ['ready/', 'line/', 'later/', 'taken/', 'failed/'];
 const SETTINGS = /^(settings$|schedule\/|due\/)/;
 
 /** The last version of a deleted key. */
@@ -86,7 +86,7 @@ export async function lostValue(
 export function holdsJob({ key, value }: Pick<KeyValue, 'key' | 'value'>): boolean {
   return placesOf(key).some(
     ({ folder }) =>
-      folder === CARRIED_FOLDER || (JOB_FOLDERS.includes(folder) && isOldValue(folder, value)),
+      folder === CARRIED_FOLDER || (holdsOldJobs(folder) && isOldValue(folder, value)),
   );
 }
 

@@ -27,6 +27,10 @@ export const OLD_FOLDERS: Readonly<Record<string, RegExp>> = {
   'worker/': /^\{"v":\d+,"holder":/,
 };
 
+export function holdsOldJobs(folder: string): boolean {
+  return OLD_FOLDERS[folder] === JOB;
+}
+
 /** A key there that has a lease shows a living worker, or a handler that was told to stop. */
 export const OLD_WORKER_FOLDERS = ['worker/', 'control/stopping/'];
 

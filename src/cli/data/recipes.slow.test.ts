@@ -106,7 +106,7 @@ test('undo and import bring back steps, schedules and a pause, but no cancelled 
   expect(await stored(clerk.within('copy/'))).toEqual(before);
 });
 
-test('the keys of an unconverted queue return unless it was used after their deletion', async () => {
+test('the keys of an unconverted queue return unless it was used after they went', async () => {
   const { clerk, quorate } = await openCluster();
   const [key, value] = ['queue/old/ready/1', '{"v":1,"id":"a"}'];
   await clerk.put(key, value);
