@@ -5,7 +5,16 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { closeClusters, startCluster, versionOf } from './harness/clusters.js';
 import { alternate, print, printColumns } from './harness/figures.js';
-import { build, count, define, settings, someOf, text, UsageError } from './harness/options.js';
+import {
+  build,
+  count,
+  define,
+  flag,
+  settings,
+  someOf,
+  text,
+  UsageError,
+} from './harness/options.js';
 import { ADDS_OUTSTANDING } from './peers/passes.js';
 import { startPostgres, startRedis } from './peers/servers.js';
 
@@ -58,13 +67,15 @@ third is warm. Removal is clear and compaction, BullMQ's clean, or deletion and 
     members: count('servers of each side', { full: 3, short: 1 }),
     handlers: count('handlers of the worker', { full: 50, short: 5 }),
     jobs: count('jobs a pass', { full: 10_000, short: 50 }),
+    large: flag('random ids and 2 KiB of data, which leaves out the queues on PostgreSQL'),
     rounds: count('rounds', { full: 5, short: 1 }),
     removals: count('rounds that also remove the jobs', { full: 5, short: 1, min: 0 }),
   },
-  async run({ only, baseline, members: size, handlers, jobs, rounds, removals, ...given }) {
+  async run({ only, baseline, members: size, handlers, jobs, rounds, removals, large, ...given }) {
     const packages = resolve(given.packages || FOLDER);
     const sides = SIDES.filter((side) => {
       if (only !== null && !only.includes(side.name)) return false;
+      if (large && side.server === 'postgres') return false;
       const lack = lackOf(side, { baseline, packages });
       if (lack !== null && only !== null) throw new UsageError(`${side.name} needs ${lack}`);
       if (lack !== null) console.log(`${side.name} is left out, because it needs ${lack}`);
@@ -85,6 +96,7 @@ third is warm. Removal is clear and compaction, BullMQ's clean, or deletion and 
           servers,
           handlers,
           jobs,
+          large,
           removes: round <= removals,
         });
       } finally {

@@ -15,11 +15,16 @@ const QUEUES = { bullmq, graphile, pgBoss, quorate };
  * @property {number} handlers
  * @property {number} jobs
  * @property {boolean} removes
+ * @property {boolean} large Jobs have random ids and 2 KiB of data.
  */
 
 /** @type {Round} */
-const { kind, target, servers, handlers, jobs, removes } = JSON.parse(process.argv[2] ?? '');
+const { kind, target, servers, handlers, jobs, removes, large } = JSON.parse(process.argv[2] ?? '');
 const queue = await QUEUES[kind](target);
+if (large) {
+  const [addOne, text] = [queue.add, 'x'.repeat(2_048)];
+  queue.add = (data) => addOne({ ...data, text }, undefined, crypto.randomUUID());
+}
 
 async function pass() {
   const added = await add(queue, jobs);

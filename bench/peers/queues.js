@@ -14,7 +14,8 @@ import { post } from '../harness/etcd-api.js';
  * @property {boolean} prefetch
  *
  * @typedef {object} JobQueue
- * @property {(data: object, group?: string) => Promise<unknown>} add
+ * @property {(data: object, group?: string, id?: string) => Promise<unknown>} add
+ *   Only Quorate and BullMQ take the id.
  * @property {(all: object[]) => Promise<unknown>} [fill] For a queue whose single adds are slow.
  * @property {(handlers: number, onJob: () => unknown) => () => Promise<unknown>} work
  *   Its result stops the worker, and waits for the jobs that have begun.
@@ -32,7 +33,7 @@ export async function quorate({ urls, dist, prefetch }, clerks = []) {
   const clerk = await connect({ urls, dist, store: 'quorate', clerks });
   const jobs = (await loadRecipes(dist)).queue(clerk, 'bench');
   return {
-    add: (data, group) => jobs.add(data, group === undefined ? {} : { group }),
+    add: (data, group, id) => jobs.add(data, { ...(group && { group }), ...(id && { id }) }),
     work(concurrency, onJob) {
       const stop = new AbortController();
       const options = { concurrency, signal: stop.signal, prefetch };
@@ -70,7 +71,7 @@ export async function bullmq(target) {
   const countWaits = replicas > 0 ? waitForReplicas(connection, replicas) : null;
   const jobs = new Queue('bench', { connection });
   return {
-    add: (data) => jobs.add('job', data),
+    add: (data, _, jobId) => jobs.add('job', data, jobId && { jobId }),
     work(concurrency, onJob) {
       const before = countWaits?.() ?? 0;
       const worker = new Worker('bench', async () => onJob(), { connection, concurrency });
