@@ -1,4 +1,4 @@
-import { ERRORS, type ErrorCode, KvError } from '../api/index.ts';
+import { ERRORS, type ErrorCode, KvError, SEAL_REFUSALS } from '../api/index.ts';
 
 /** The meaning of an error for locks, recipes and jobs. */
 interface Traits {
@@ -43,7 +43,15 @@ export function traitsOf(error: unknown): Traits {
   if (error.code === 'CANCELLED_UNKNOWN' && traitsOf(error.cause) === LOSS) return LOSS;
   // The caller's own `waitMs` has ended a wait for a lock.
   if (error.code === 'DEADLINE_NOT_APPLIED' && hasCode(error.cause, 'CONFLICT')) return FAILURE;
+  if (error.code === 'INVALID_ARGUMENT' && awaitsUpgrade(error)) return OUTAGE;
   return TRAITS[error.code] ?? (ERRORS[error.code]?.retry === 'never' ? FAILURE : OUTAGE);
+}
+
+/** A queue refuses calls in this way only until an operator has finished an upgrade. */
+function awaitsUpgrade({ message, cause }: KvError): boolean {
+  const { oldWorker, lowLevel } = SEAL_REFUSALS;
+  if (message.includes(oldWorker) || message.includes(lowLevel)) return true;
+  return hasCode(cause, 'INVALID_ARGUMENT') && awaitsUpgrade(cause);
 }
 
 /** True if the caller's lease or session has ended, so that it can begin again at once. */

@@ -50,6 +50,7 @@ export const SEAL_REFUSALS = {
   unconverted: 'the queue has keys that are not converted yet',
   oldWorker: 'a worker of quorate 0.9.0 or older still runs in this namespace',
   lowLevel: "the cluster's feature level is below 8",
+  noRows: 'came without its jobs',
 } as const;
 
 const VALUE_HEAD_BYTES = 40;

@@ -43,6 +43,24 @@ slow('a queue of 0.9.0 is named, and is neither shown as empty nor converted', a
   for (const command of ['jobs old ready', 'show old a', 'pause old', 'clear old --yes'])
     expect(await quorate(`queue ${command}`)).toMatchObject({ out: '', err });
   expect((await clerk.range({ prefix: 'queue/' })).count).toBe(1);
+  expect(await quorate('queue convert old')).toMatchObject({ code: 0, err: '' });
+  expect((await quorate('queue list')).out).toMatch(/^old +1 /m);
+});
+
+slow('the owner key of a mirror hides no other queue, and an import refuses it', async () => {
+  const { clerk, quorate } = await openCluster();
+  await queue(clerk, 'real').add(1);
+  await clerk.put('queue/mirror/control/queue', '{"v":1,"queue":999999}');
+  expect(await quorate('queue list')).toEqual({
+    code: 0,
+    out: expect.stringMatching(/^real +1 /m),
+    err: expect.stringContaining('"mirror" came without its jobs'),
+  });
+  const value = await clerk.get('queue/real/control/queue');
+  const input = `${JSON.stringify({ key: 'queue/copy/control/queue', value })}\n`;
+  expect(await quorate('import -', input)).toMatchObject({
+    err: expect.stringContaining('the file lacks the jobs in "queue/copy/"'),
+  });
 });
 
 slow('failed jobs are listed, retried and discarded, also more than a page', async () => {

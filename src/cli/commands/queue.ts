@@ -60,6 +60,7 @@ import {
   refuseUnconverted,
 } from './queue-call.ts';
 import { clearQueue } from './queue-clear.ts';
+import { convertCommand } from './queue-convert.ts';
 import { settingsCommand } from './queue-settings.ts';
 
 const HELP = `
@@ -124,6 +125,7 @@ export function makeCommand(host: Host): Command {
     .addCommand(sendCommand(host))
     .addCommand(pauseCommand(host))
     .addCommand(resumeCommand(host))
+    .addCommand(convertCommand(host))
     .addHelpText('after', HELP);
 }
 

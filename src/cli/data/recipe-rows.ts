@@ -1,5 +1,11 @@
 import { Option } from 'commander';
-import { CARRIED_FOLDER, isOldValue, OLD_WORKER_FOLDERS, placesOf } from '../../api/index.ts';
+import {
+  CARRIED_FOLDER,
+  isOldValue,
+  OLD_WORKER_FOLDERS,
+  placesOf,
+  rootOfOwnerKey,
+} from '../../api/index.ts';
 import { type Clerk, type Condition, KvError } from '../../client/index.ts';
 import { parseKey } from '../../jobs/format/index.ts';
 import {
@@ -78,6 +84,7 @@ export async function checkRecipeRows(
     const queues = new Map<string, Keys>();
     for (const [at, row] of batch.entries()) {
       const [keys, now] = [queueOf(row), current[at] ?? null];
+      if (keys !== null && rootOfOwnerKey(row.key) !== null) throw lacksJobs(keys);
       if (now !== null && !equalBytes(now.value, row.value)) {
         throw refusal(`a recipe has another value in ${briefKey(row.key)}`);
       }
@@ -160,4 +167,11 @@ function refusal(reason: string): CliError {
   const ways = 'add --recipes skip, or --recipes raw to accept that';
   const said = `${reason}, so finished work could run again: ${ways}`;
   return new CliError(EXIT.failed, `${said} (nothing was written)`);
+}
+
+/** This release exports a queue's jobs in place of its owner key. */
+function lacksJobs({ root }: Keys): CliError {
+  const said = `the file lacks the jobs in ${safeJson(root)}, because 0.9.0 cannot export them`;
+  const ways = 'export them with this release, or add --recipes skip';
+  return new CliError(EXIT.failed, `${said}: ${ways} (nothing was written)`);
 }

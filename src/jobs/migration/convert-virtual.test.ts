@@ -279,6 +279,18 @@ test("a group's failed jobs keep their places, before its line", () =>
     expect((await starts(scene)).join('')).toBe('dcabe');
   }));
 
+test("a handler's add to a namespace with an old worker fails no job for good", () =>
+  withQueue(async ({ clerk, jobs, work, end }) => {
+    const shop = clerk.within('shop/');
+    const lease = await clerk.lease({ ttlMs: 10_000 });
+    await shop.put('queue/other/worker/w', '{"v":1,"holder":"h:1"}', { lease: lease.id });
+    await jobs.add(null, { id: 'a' });
+    work(async () => (await queue(shop, 'audit').add(1)).added, { onError() {} });
+    await wait(20_000);
+    await lease.revoke();
+    expect(await end()).toBe(true);
+  }));
+
 test('while an old worker lives on any queue, work waits with one warning, and calls name it', () =>
   withQueue(async ({ clerk, jobs, work, end }) => {
     const lease = await clerk.lease({ ttlMs: 10_000 });

@@ -180,7 +180,7 @@ async function openForWork(
       if ((await queue.store.txn(await firstWriteOf(queue, rate), calls)).succeeded) return;
     } catch (error) {
       const step = missingStepOf(error);
-      if (step === null || step === 'convert') throw error;
+      if (step !== 'stopWorkers' && step !== 'upgrade') throw error;
       if (pauses === 0) warn('a worker waits', error);
       await sleepOrThrow(clock, backoffMs(pauses++, PAUSE), calls.signal);
     }

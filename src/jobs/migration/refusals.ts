@@ -10,6 +10,7 @@ const STEPS = [
   [SEAL_REFUSALS.oldWorker, 'stopWorkers'],
   [SEAL_REFUSALS.lowLevel, 'upgrade'],
   ['not a command', 'upgrade'],
+  [SEAL_REFUSALS.noRows, 'copy'],
 ] as const;
 
 export type MissingStep = (typeof STEPS)[number][1];
@@ -38,16 +39,18 @@ export function refusedQueueOf(keys: Keys, { message }: KvError): Keys {
 
 /** The error for a user. It names the missing step, and `isUnconverted` still accepts it. */
 export function explainUnconverted(keys: Keys, cause: KvError): KvError {
+  const step = missingStepOf(cause) ?? 'convert';
+  if (step === 'copy') return cause;
   const other = refusedQueueOf(keys, cause);
   const subject = other.root === keys.root ? 'it' : other.what;
   const said = {
     convert:
-      `${subject} is not converted to the format of 0.10.0 yet: ` +
-      'stop all workers of 0.9.0 in its namespace, and start a worker of 0.10.0 on it',
+      `${subject} is not converted to the format of 0.10.0 yet: stop all workers of 0.9.0 ` +
+      "in its namespace, and start a worker of 0.10.0 on it, or run 'quorate queue convert'",
     stopWorkers:
       `it cannot be converted while ${other.what} has a worker of quorate 0.9.0 or older: ` +
       'stop all such workers in this namespace',
     upgrade: `this release's queues need a newer cluster: ${UPGRADE}`,
-  }[missingStepOf(cause) ?? 'convert'];
+  }[step];
   return new KvError('INVALID_ARGUMENT', `${keys.what}: ${said}`, { cause });
 }

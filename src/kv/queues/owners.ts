@@ -5,6 +5,7 @@ import {
   KvError,
   ownerKeyOf,
   rootOfOwnerKey,
+  SEAL_REFUSALS,
 } from '../../api/index.ts';
 import { bytesKey, utf8Bytes, utf8String } from '../../lib/index.ts';
 import { clusterOf } from '../cluster.ts';
@@ -144,8 +145,7 @@ const NO_RENAME =
   'owns its jobs, and a move cannot carry them: use quorate export and import, or drain the queue';
 const USED_AGAIN =
   'cannot get its old value, because the queue was used again: run quorate undo instead';
-const NO_ROWS =
-  'came without its jobs, as in a mirror: use quorate export and import, or delete that key';
+const NO_ROWS = `${SEAL_REFUSALS.noRows}, as in a mirror: delete that key, and use quorate export`;
 
 export function lacksRows(root: Uint8Array): KvError {
   return refusal(root, NO_ROWS);
