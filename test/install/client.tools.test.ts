@@ -52,8 +52,11 @@ const following = (url: string): string => `
   const working = jobs.work(() => Promise.reject(new Error('no')), options);
   let last;
   for await (last of followJob(jobs, id));
-  await watch.next();
-  const [{ status }] = (await watch.next()).value.changes;
+  let status;
+  for await (const { changes } of watch) {
+    status = changes.at(-1)?.status;
+    if (status && !status.isRunning) break;
+  }
   console.log(last.state, status.state, (await queue(clerk, 'failures').counts()).ready);
   stop.abort();
   await working;

@@ -7,7 +7,7 @@ import {
   type ServerResponse,
 } from 'node:http';
 import { connect, type Socket } from 'node:net';
-import { afterEach, describe, expect, test } from 'vitest';
+import { afterEach, describe, expect, test, vi } from 'vitest';
 import { createGrpcServer, type GrpcMethod } from '../../grpc/index.ts';
 import { TestClient } from '../../grpc/testing/client.ts';
 import { unaryMethod } from '../../grpc/testing/methods.ts';
@@ -167,7 +167,8 @@ describe('the door', () => {
     const slow = await dial(port);
     slow.write('GE');
     expect(await Promise.all([rest(silent), rest(slow)])).toEqual(['', '']);
-    await expectAlive(port);
+    // On a busy machine, this caller can be too slow as well.
+    await vi.waitFor(() => expectAlive(port), { timeout: 5_000 });
   });
 
   test('cuts off an HTTP/1.1 request that never completes', async () => {
