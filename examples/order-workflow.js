@@ -6,8 +6,6 @@
 //   node order-workflow.js paid ID             (the webhook)
 //   node order-workflow.js cancel ID           (the customer, before the payment)
 //   node order-workflow.js show ID
-//
-// STORE=etcd runs it on etcd.
 import { setTimeout as delay } from 'node:timers/promises';
 import { Clerk } from 'quorate';
 import { queue, race, workflow } from 'quorate/recipes';
@@ -18,7 +16,6 @@ const PARCELS = Array.from({ length: 10 }, (_, n) => `parcel-${n + 1}`);
 const endpoints = process.env.QUORATE_ENDPOINTS ?? '127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379';
 const clerk = await Clerk.connect({
   endpoints,
-  store: process.env.STORE ?? 'quorate',
   requestTimeoutMs: 60_000,
 });
 const orders = queue(clerk, 'orders');

@@ -13,6 +13,7 @@ const USUAL = ['put', 'get', 'range', 'delete', 'clear', 'increment', 'number', 
 /** An item has at most one of these, so that it fits into a transaction of etcd. */
 const RARE = ['wide', 'count', 'addOnce', 'fence', 'step'] as const;
 const FAILING = ['throw', 'throwBesideRead', 'throwBesideAdd'] as const;
+const ADDING: readonly Action['type'][] = ['add', 'addOnce', 'throwBesideAdd'];
 /** Two teams have more keys than a transaction of etcd has conditions. */
 const TEAM_SIZE = 70;
 
@@ -32,6 +33,11 @@ export function ledgers(itemsMax: number): fc.Arbitrary<Item[]> {
     { weight: 2, arbitrary: fc.tuple(actionOf(USUAL), actionOf(FAILING)) },
   );
   return fc.array(item, { minLength: 1, maxLength: itemsMax, size: 'max' });
+}
+
+/** For etcd, which has no queues. */
+export function withoutAdds(items: readonly Item[]): Item[] {
+  return items.map((item) => item.filter(({ type }) => !ADDING.includes(type)));
 }
 
 async function act(clerk: Clerk, { type, key: at }: Action, id: number, tx: Transaction) {
@@ -73,7 +79,10 @@ async function endOf(clerk: Clerk, items: readonly Item[], isBatch: boolean): Pr
   const error = await (isBatch ? batch(clerk, 'b', items, write) : loop()).then(() => '', String);
   const { entries } = await clerk.range({ from: 'k/' });
   const own = entries.filter(({ key }) => /^(k|read|step|wide)\//.test(key));
-  const { jobs } = await queue(clerk, 'jobs').list('ready', { limit: 1_000 });
+  const hasAdds = items.flat().some(({ type }) => ADDING.includes(type));
+  const { jobs } = hasAdds
+    ? await queue(clerk, 'jobs').list('ready', { limit: 1_000 })
+    : { jobs: [] };
   const added = jobs.map(({ data }) => Number(data)).sort((a, b) => a - b);
   return { error, keys: own.map(({ key, value }) => `${key}=${value}`), added };
 }

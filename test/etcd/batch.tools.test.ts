@@ -9,7 +9,7 @@ import { sized } from '../../src/io/testing/variables.ts';
 import { batch } from '../../src/recipes/index.ts';
 import { batchesAround, checkBatch, checkExpiredName } from '../batch/batches.ts';
 import { checkPlan, plans, type Site } from '../batch/generated.ts';
-import { checkLikeALoop, ledgers } from '../batch/ledgers.ts';
+import { checkLikeALoop, ledgers, withoutAdds } from '../batch/ledgers.ts';
 import { checkMigration, migrations } from '../batch/migrations.ts';
 import { RealEtcd } from './real-etcd.ts';
 
@@ -32,12 +32,12 @@ test('on etcd, a batch ends as a loop of transactions does', async () => {
   // The reads of an item that is taken back stay conditions, and etcd needs one for each key.
   const teams = [0, 1, 0, 1, 0, 1].map((key, at) => [
     { type: 'count', key } as const,
-    { type: at % 3 === 2 ? 'addOnce' : 'put', key } as const,
+    { type: at % 3 === 2 ? 'get' : 'put', key } as const,
   ]);
   await checkLikeALoop(clerk.within('teams/'), teams);
   let count = 0;
   const property = fc.property(ledgers(40), (items) =>
-    checkLikeALoop(clerk.within(`${count++}/`), items),
+    checkLikeALoop(clerk.within(`${count++}/`), withoutAdds(items)),
   );
   await fc.assert(property, { numRuns: sized({ quick: 6, wide: 20, full: 100 }) });
 });

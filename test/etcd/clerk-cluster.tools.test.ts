@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { Etcd3 } from 'etcd3';
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { findFreePorts } from '../../src/cli/cluster/index.ts';
 import { type Clerk, changeAccess } from '../../src/client/index.ts';
 import { requireTools } from '../../src/io/testing/tools.ts';
@@ -14,8 +14,6 @@ import {
   until,
   upTo,
 } from '../conformance/world.ts';
-import { installProgram } from '../examples/application.ts';
-import { killOrderWorkers } from '../examples/order-workflow.ts';
 import { RealEtcd } from './real-etcd.ts';
 
 requireTools('etcd', 'etcdctl');
@@ -44,20 +42,6 @@ async function killLeader(members: RealEtcd[], judge: Clerk): Promise<void> {
     return leaderAt >= 0;
   });
 }
-
-test("the example's orders survive kill -9 of workers and of etcd's leader", async () => {
-  const members = await startThree();
-  const endpoints = members.map(({ address }) => address);
-  const clerk = await connect({ url: endpoints.join(), store: 'etcd' });
-  const { runAt } = await installProgram('examples/order-workflow.js');
-  vi.stubEnv('STORE', 'etcd');
-  onTestFinished(() => void vi.unstubAllEnvs());
-  await killOrderWorkers(
-    clerk,
-    (...words) => runAt(endpoints, ...words),
-    () => killLeader(members, clerk),
-  );
-});
 
 test("a condition without steps sees each acknowledged write at etcd's followers", async () => {
   const clerks = await Promise.all(

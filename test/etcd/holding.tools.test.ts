@@ -20,7 +20,6 @@ const SAMPLE = [
   'once, lost answers, committing',
   'http, a deleted key, committing',
   'schedule, a full quota, committing',
-  'worker, a revoked lease, working',
 ];
 
 let etcd: RealEtcd;

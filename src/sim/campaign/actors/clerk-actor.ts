@@ -8,7 +8,7 @@ import {
   type TxnOutcome,
   type TxnRequest,
 } from '../../../client/index.ts';
-import { coreOf } from '../../../client/internal.ts';
+import { coreOf, queuePartOf } from '../../../client/internal.ts';
 import { assert, utf8Bytes } from '../../../lib/index.ts';
 import type { Oracle } from '../../world/observers/oracle.ts';
 import type { Process } from '../../world/process.ts';
@@ -280,8 +280,13 @@ export class ClerkActor {
 
   /** Sends a transaction, and compares its whole outcome with the replay's. */
   async #send(label: string, clerk: Clerk, request: TxnRequest): Promise<TxnOutcome<'bytes'>> {
-    const told = await clerk.txn(request, { as: 'bytes' });
-    const { seq, ...outcome } = told;
+    // A read of jobs would be a query, which has no place in the replay. A step before it logs it.
+    const [first] = request.success ?? [];
+    const before = first && queuePartOf(first)?.type === 'readJobs' ? [{ txn: {} }] : [];
+    const success = [...before, ...(request.success ?? [])];
+    const whole = await clerk.txn({ ...request, success }, { as: 'bytes' });
+    const { seq, ...outcome } = whole;
+    const told = { ...whole, results: whole.results.slice(whole.succeeded ? before.length : 0) };
     this.#revision = outcome.revision;
     this.#acknowledged(clerk, seq);
     const { session } = coreOf(clerk);
