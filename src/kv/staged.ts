@@ -45,7 +45,7 @@ export class StagedCommands {
   /** Log time at which the next one is discarded; null if there is none. */
   get deadlineMs(): number | null {
     if (this.#heads.size === 0) return null;
-    return Math.min(...Array.from(this.#heads.values(), (head) => head.deadlineMs));
+    return this.#heads.values().reduce((ms, head) => Math.min(ms, head.deadlineMs), Infinity);
   }
 
   /** Bytes of all parts. */

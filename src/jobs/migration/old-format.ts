@@ -198,6 +198,7 @@ export function restoreDone(id: string, given: OldStatus, keepMs: number): Resto
 /** The history in the mark of a cancelled job. Such a mark stays until it expires. */
 export function upgradedHistory(history: StoredHistory): StoredHistory {
   if (!('order' in history)) return history;
+  // Only a history of 0.9.0 or older has `order`.
   const { job, order, endedMs, timeline } = history as unknown as OldHistory;
   const { json: _json, ...upgraded } = storedJobOf(job, String(order));
   return { job: { ...upgraded, data: job.data }, endedMs, timeline };

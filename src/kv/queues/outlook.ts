@@ -4,7 +4,7 @@ import { rateWaitMs } from './rate.ts';
 import type { QueueTables } from './rows.ts';
 import { roomIn } from './take.ts';
 
-/** What a take would find in a queue now. */
+/** The state of a queue, as a take would find it now. */
 export interface QueueOutlook {
   readonly ready: number;
   /** The starts that its pause and its limits allow. */
