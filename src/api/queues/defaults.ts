@@ -54,6 +54,7 @@ export const MOVES: { readonly [Type in JobMove['type']]: Extract<JobMove, { typ
   limit: { type: 'limit', concurrency: 0, rateJobs: 0, ratePerMs: 0 },
   pause: { type: 'pause', isPaused: false },
   tick: { type: 'tick', wallMs: 0 },
+  purge: { type: 'purge', revision: 0 },
   reclaim: { type: 'reclaim', owner: NONE },
   restore: {
     type: 'restore',

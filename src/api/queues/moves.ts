@@ -36,7 +36,8 @@ export type JobMove =
   | PauseQueue
   | TickQueue
   | RestoreJob
-  | ReclaimJobs;
+  | ReclaimJobs
+  | PurgeJobs;
 
 /** The fields of a job that its producer chooses. */
 interface JobFields {
@@ -182,6 +183,16 @@ export interface EndJob extends JobFence, JobTexts, Lingering {
 }
 
 export const JOB_ENDS = ['done', 'failed', 'removed'] as const;
+
+/**
+ * Removes done jobs in the order of their expiry, until it meets a newer one. Outcomes: `ok`;
+ * `limited` if it has ended at the bounds of a tick.
+ */
+export interface PurgeJobs {
+  readonly type: 'purge';
+  /** Jobs that were done after this revision stay. */
+  readonly revision: number;
+}
 
 /** The lingering handler of that take has ended. */
 export interface ReleaseJob extends JobFence {

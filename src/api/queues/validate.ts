@@ -107,6 +107,7 @@ function validateMove(move: JobMove): Refusal | null {
       return times(move.wallMs);
     case 'report':
     case 'release':
+    case 'purge':
     case 'book':
     case 'pause':
       return null;

@@ -1,5 +1,5 @@
 import type { CallOptions, Condition, Entry } from '../../client/index.ts';
-import { asPartial } from '../../client/internal.ts';
+import { asPartial, failCommit, queueResultOf } from '../../client/internal.ts';
 import { hasCode } from '../../work/index.ts';
 import {
   isFailed,
@@ -8,7 +8,14 @@ import {
   type Located,
   type QueueSettings,
 } from '../format/index.ts';
-import { Access, callsOf, type Found, lengthsOf, type QueueStore } from '../records/access.ts';
+import {
+  Access,
+  callsOf,
+  type Found,
+  lengthsOf,
+  type QueueStore,
+  readStep,
+} from '../records/access.ts';
 import { readSettings } from '../records/settings.ts';
 import {
   ending,
@@ -85,6 +92,9 @@ export async function clearJobs(
     // An idle job may be suspended meanwhile, so such jobs precede the other delayed ones.
     if (state === 'delayed')
       changed = await changePages(idleMarks(queue), changed, (marks) => marks.map(cancelIdle));
+    // A purge ends at the first newer job, and the pages then find the jobs behind that one.
+    if (state === 'done' && store.accepts === undefined && lengthsOf(start).done > 0)
+      changed = await changePages(purges(queue, start.revision), changed, (each) => each);
     for (const list of state === 'ready' ? (['ahead', 'ready'] as const) : [state]) {
       if (lengthsOf(start)[list] === 0) continue;
       const pages = queue.pages({ list, limit: CLEARED_JOBS, isBrief: state === 'done' });
@@ -97,6 +107,21 @@ export async function clearJobs(
 /** Returns the number of discarded jobs. */
 export function discardAllJobs(store: QueueStore, keys: Keys, calls: CallOptions): Promise<number> {
   return clearJobs(store, keys, ['failed'], callsOf(calls));
+}
+
+/** Removes jobs that were done at that revision. Gives their number for each command. */
+async function* purges(queue: Access, revision: number): AsyncGenerator<[Promise<number>]> {
+  const { store, keys, calls } = queue;
+  const count = readStep(keys, {});
+  const success = [count, movesOn(keys, [{ type: 'purge', revision }]), count];
+  let hasMore = true;
+  const purge = async (): Promise<number> => {
+    const [before, moved, after] = (await store.txn({ success }, calls).catch(failCommit)).results;
+    hasMore = queueResultOf('jobs', moved).results[0]?.outcome === 'limited';
+    const doneIn = (read: typeof before): number => lengthsOf(queueResultOf('readJobs', read)).done;
+    return doneIn(before) - doneIn(after);
+  };
+  while (hasMore) yield [purge()];
 }
 
 async function* idleMarks(queue: Access): AsyncGenerator<Entry[]> {

@@ -2,6 +2,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { slow } from '../../io/testing/tiers.ts';
 import type { JobHandler } from '../../recipes/index.ts';
+import { clearJobs } from '../actions/clear.ts';
 import { Keys } from '../format/index.ts';
 import { down, HOUR_MS, withQueue } from '../testing/job-scene.ts';
 import { dueKeyOf } from './schedules.ts';
@@ -79,6 +80,25 @@ slow('clear empties a running queue, and leaves running jobs and other names', (
     expect(entries.filter(({ key }) => !/cancelled|worker|running/.test(key))).toEqual([]);
   }),
 );
+
+test('a clear of done jobs counts them all, also behind a job that ends meanwhile', () =>
+  withQueue(async ({ clerk, jobs, work }) => {
+    work(() => 'done', { concurrency: 500 });
+    await Promise.all(Array.from({ length: 1_100 }, (_, n) => jobs.add(n, { keepMs: HOUR_MS })));
+    await wait(1_000);
+    const txn = clerk.txn.bind(clerk);
+    let requests = 0;
+    // The first request counts the jobs, and the third is the second purge.
+    const store = {
+      ...{ range: clerk.range.bind(clerk), scan: clerk.scan.bind(clerk) },
+      txn: async (...given: Parameters<typeof txn>) => {
+        if (++requests === 3) await jobs.result((await jobs.add(0, { keepMs: 60_000 })).id);
+        return await txn(...given);
+      },
+    };
+    expect(await clearJobs(store, new Keys('q'), ['done'], {})).toBe(1_100);
+    expect(await jobs.clear('done')).toBe(1);
+  }));
 
 slow('failed jobs stay for keepFailedMs, and then free their ids and steps', () =>
   withQueue(async ({ clerk, jobs, work }) => {

@@ -140,6 +140,20 @@ test('a tick moves at most a thousand jobs, and asks for the next one', () => {
   expect([q.counts(), q.machine.queueTimes?.dueMs]).toEqual([{ ready: 1_000, delayed: 1 }, 5]);
 });
 
+test('a purge removes at most a thousand done jobs, and ends at a newer one', () => {
+  const done = (ids: string[], doneKeepMs: number) =>
+    q.moves(...ids.map((id) => move('restore', { id, state: 'done', doneKeepMs })));
+  done(many(1_000).split(' '), 1_000);
+  done(['front'], 1_000);
+  done(['behind'], 9_000);
+  q.addAll('pending');
+  const { revision } = q.machine;
+  done(['newer'], 5_000);
+  expect([q.do('purge', { revision }), q.counts().done]).toEqual(['limited', 3]);
+  expect([q.do('purge', { revision }), q.counts()]).toEqual(['ok', { done: 2, ready: 1 }]);
+  expect(q.states('newer behind')).toBe('done done');
+});
+
 test('the bytes of large jobs end a tick, and refuse a transaction', () => {
   const [ids, data] = [many(66).split(' '), new Uint8Array(JOB_LIMITS.valueBytesMax)];
   for (const id of ids) q.moves({ ...MOVES.add, id: text(id), data });

@@ -7,7 +7,7 @@ import { reclaim } from './reclaim.ts';
 import { only } from './results.ts';
 import { send } from './send.ts';
 import { book, take } from './take.ts';
-import { tick } from './upkeep.ts';
+import { purge, tick } from './upkeep.ts';
 
 /** Runs a valid move. It never throws: a move that does not apply says so in its outcome. */
 export function executeMove(queue: Queue, move: JobMove): JobMoveResult {
@@ -34,6 +34,8 @@ export function executeMove(queue: Queue, move: JobMove): JobMoveResult {
       return pause(queue, move);
     case 'tick':
       return tick(queue, move);
+    case 'purge':
+      return purge(queue, move);
     case 'restore':
       return restore(queue, move);
     case 'reclaim':

@@ -63,7 +63,7 @@ export class OpenQueues {
       if (move.type === 'add' && move.isStrict && result.outcome === 'otherGroup')
         throw otherGroup(result.id);
       for (const job of result.jobs) this.#mvcc.spendBytes(bytesOfRecord(job));
-      const isBulk = move.type === 'tick' || move.type === 'reclaim';
+      const isBulk = move.type === 'tick' || move.type === 'reclaim' || move.type === 'purge';
       this.#count(isBulk ? JOB_LIMITS.jobsMax : result.jobs.length);
       if (queue.journalBytes > JOB_LIMITS.journalBytesMax) throw tooMuch();
       return result;

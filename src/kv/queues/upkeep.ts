@@ -1,4 +1,4 @@
-import { JOB_LIMITS, type JobMoveResult, type TickQueue } from '../../api/index.ts';
+import { JOB_LIMITS, type JobMoveResult, type PurgeJobs, type TickQueue } from '../../api/index.ts';
 import { bytesKey, EMPTY_BYTES } from '../../lib/index.ts';
 import { endLingering, enqueue } from './admission.ts';
 import { workerRowOf } from './directory.ts';
@@ -12,6 +12,7 @@ import { NEVER, spanOf } from './rows.ts';
 /*
  * The moves that no client asks for. A tick does a bounded part of them, the most urgent first, and
  * leaves the queue's times at the next ones. So the leader ticks again if some are left.
+ * A purge is an early expiry, within the same bounds.
  */
 
 /** Notes the end of a worker's lease. The next ticks return its jobs. */
@@ -41,17 +42,29 @@ export function tick(queue: Queue, { wallMs }: TickQueue): JobMoveResult {
     job.dueMs = 0;
     enqueue(queue, job);
   });
-  upkeep.each('done', { rankMax: context.nowMs }, (job) => {
-    queue.unlist(job);
-    queue.setData(job, EMPTY_BYTES);
-    queue.note('expired', job);
-  });
+  upkeep.each('done', { rankMax: context.nowMs }, (job) => removeDone(queue, job, 'expired'));
   const firstOf = (list: 'delayed' | 'ending' | 'done'): number =>
     queue.list(list).first({ limit: 1 })[0]?.rank ?? NEVER;
   head.dueMs = firstOf('delayed');
   head.endMs = hasLostWorker ? 0 : Math.min(firstOf('ending'), firstOf('done'));
   queue.touch();
   return only('ok');
+}
+
+export function purge(queue: Queue, { revision }: PurgeJobs): JobMoveResult {
+  if (!queue.exists) return only('ok');
+  let hasMetNewer = false;
+  const hasEnded = new Upkeep(queue).each('done', {}, (job) => {
+    hasMetNewer ||= job.revision > revision;
+    if (!hasMetNewer) removeDone(queue, job, 'removed');
+  });
+  return only(hasEnded || hasMetNewer ? 'ok' : 'limited');
+}
+
+function removeDone(queue: Queue, job: Job, change: 'expired' | 'removed'): void {
+  queue.unlist(job);
+  queue.setData(job, EMPTY_BYTES);
+  queue.note(change, job);
 }
 
 /** Ends a lingering handler, an offer, or the take of a lost worker. */

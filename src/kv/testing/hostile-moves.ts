@@ -61,6 +61,7 @@ export class HostileMoves {
         return { type: 'send', id: fence.id, key: this.#name(), ...event, beforeMs: dueMs };
       },
       reclaim: () => ({ type: 'reclaim', owner: this.#name() }),
+      purge: () => ({ type: 'purge', revision: fence.revision }),
       book: () => ({ type: 'book' }),
       limit: () => {
         const rateJobs = ratePerMs === 0 ? 0 : 1 + this.#prng.below(5);

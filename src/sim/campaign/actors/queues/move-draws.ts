@@ -123,6 +123,7 @@ export class MoveDraws {
         ...{ losses: stream.below(2), events: stream.below(3) },
       };
     },
+    purge: () => ({ type: 'purge', revision: this.#job('done').revision }),
     book: () => ({ type: 'book' }),
     limit: () => {
       const rateJobs = this.#stream.pick([0, 0, 1, 3, 6]);

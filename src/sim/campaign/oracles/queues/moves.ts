@@ -118,6 +118,8 @@ export class Moves {
         return { outcome: 'ok' };
       case 'tick':
         return this.#tick(move.wallMs);
+      case 'purge':
+        return this.#purge(move.revision);
       case 'restore':
         return { outcome: this.#restore(textsOf(move)) };
       case 'reclaim':
@@ -390,6 +392,14 @@ export class Moves {
     for (const job of over) this.#giveBack(job);
     for (const job of list('delayed')) if (job.dueMs > 0 && job.dueMs <= wallMs) this.#wake(job);
     for (const job of list('done').filter(isOver)) this.#remove(job, 'expired');
+    return { outcome: 'ok' };
+  }
+
+  #purge(revision: number): Moved {
+    for (const job of listOf(this.#queue, 'done')) {
+      if (job.revision > revision) break;
+      this.#remove(job, 'removed');
+    }
     return { outcome: 'ok' };
   }
 

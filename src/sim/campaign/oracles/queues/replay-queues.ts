@@ -36,6 +36,7 @@ const OUTCOMES: Record<Exclude<JobMove['type'], 'reclaim'>, readonly JobMoveResu
   limit: [],
   pause: ['stale'],
   tick: [],
+  purge: [],
   restore: ['exists'],
 };
 
