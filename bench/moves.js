@@ -63,7 +63,7 @@ async function openQueue(jobs) {
   /** @param {Partial<ReadJobs>} fields */
   const read = async (fields) =>
     queueResultOf('readJobs', await send({ ...READ_JOBS, root: ROOT, ...fields })).jobs;
-  const size = Math.min(250, jobs / LISTS.length);
+  const size = Math.min(125, jobs / LISTS.length);
   /** @param {(n: number) => Partial<typeof MOVES.add>} fields */
   const add = (fields) => move(Array.from({ length: size }, (_, n) => added(fields(n))));
   const loop = { calls: Math.ceil(jobs / LISTS.length / size) };

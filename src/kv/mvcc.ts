@@ -133,6 +133,11 @@ export class Mvcc {
     return levelIn(this.#tables);
   }
 
+  /** The limit of the present command, which its member may have raised. */
+  get txnOperationsMax(): number {
+    return (this.#raised ?? API_LIMITS).txnOperationsMax;
+  }
+
   get compactRevision(): number {
     return this.#compactRevision;
   }

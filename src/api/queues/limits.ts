@@ -27,6 +27,11 @@ export const JOB_LIMITS = {
   rowBytesMax: 64 * 1024 * 1024,
   /** The changes of one transaction in one queue. */
   journalBytesMax: 4 * 1024 * 1024,
+  /**
+   * Their number stays so far below the limit of a transaction's operations. A listener can then
+   * store each change of a commit, and its own position, in one transaction.
+   */
+  listenerWrites: 2,
   /** A queue removes itself when it has been empty for so much log time. */
   idleMs: 5_000,
 } as const;

@@ -290,7 +290,8 @@ async function project(clerk: Clerk): Promise<number[]> {
         });
         tx.put('revision', `${revision}`);
       });
-      sizes.push(changes.length);
+      expect(revision).toBeGreaterThan(Number(stored));
+      if (changes.length > 0) sizes.push(changes.length);
       stored = `${revision}`;
       break;
     }
@@ -327,20 +328,57 @@ test('a listener learns that its queue was deleted, but not that it has become e
     expect(ids).toEqual(['a', 'b']);
   }));
 
-test('a commit that returns many jobs comes in parts, and only the last has its revision', () =>
-  withQueue(async ({ clerk, jobs }) => {
-    await Promise.all(Array.from({ length: 300 }, () => jobs.add(null)));
+test('a listener that stops after each batch gets each change of many jobs once', () =>
+  withQueue(async ({ clerk, jobs, work }) => {
+    const add = () =>
+      Promise.all(Array.from({ length: 300 }, () => jobs.add(0, { keepMs: 2_000 })));
+    await add();
     const { id: lease } = await clerk.lease({ ttlMs: 60_000 });
-    await clerk.txn({ success: [movesOn(new Keys('q'), [{ ...MOVES.take, lease, slots: 300 }])] });
-    const watch = await watchJobs(jobs);
-    const { revision: before } = await batchOf(watch);
+    const take = movesOn(new Keys('q'), [{ ...MOVES.take, lease, slots: 300 }]);
+    while ((await jobs.counts()).ready > 0) await clerk.txn({ success: [take] });
     await clerk.leases.revoke(lease);
-    const parts = [await batchOf(watch), await batchOf(watch), await batchOf(watch)];
-    expect(parts.map(({ revision, changes }) => [revision - before, changes.length])).toEqual([
-      [0, 100],
-      [0, 100],
-      [1, 100],
-    ]);
+    await sleep(1_000);
+    expect(await jobs.clear('ready')).toBe(300);
+    const added = await add();
+    const stop = work(() => {}, { concurrency: 300 });
+    await sleep(4_000);
+    await stop();
+    expect(await jobs.status(added[0]?.id ?? '')).toBeNull();
+    // Each job was added and taken. Then it returned and was cleared, or was done and expired.
+    expect((await project(clerk)).reduce((sum, size) => sum + size)).toBe(600 * 4);
+  }));
+
+test('a transaction adds only as many jobs as a listener can store in one', () =>
+  withQueue(async ({ clerk, jobs }) => {
+    const add = (length: number, other = 0) =>
+      clerk.atomically(async (tx) => {
+        for (let at = 0; at < length; at++) await jobs.add(at, { tx });
+        for (let at = 0; at < other; at++) await queue(clerk, 'other').add(at, { tx });
+      });
+    for (const length of [127, 128])
+      await expect(add(length)).rejects.toMatchObject({
+        code: 'TOO_LARGE',
+        message: expect.stringContaining('at most 126 jobs of one queue'),
+      });
+    await add(126, 2);
+    expect(await jobs.counts()).toMatchObject({ ready: 126 });
+    expect(await project(clerk)).toEqual([126]);
+  }));
+
+test('the jobs of a revision that exceeds one request come once each', () =>
+  withQueue(async ({ clerk, jobs }) => {
+    // In 0.9.0, the ids of many done jobs shared a lease.
+    const { id: lease } = await clerk.lease({ ttlMs: 60_000 });
+    const ids = Array.from({ length: 300 }, (_, at) => `${100 + at}`);
+    const done = '{"v":1,"state":"done","attempts":1}';
+    await Promise.all(ids.map((id) => clerk.put(`queue/q/id/${id}`, done, { lease })));
+    const { revision: before } = await clerk.put('other', '');
+    await clerk.leases.revoke(lease);
+    const { revision, changes } = await batchOf(await watchJobs(jobs, { fromRevision: before }));
+    expect(changes).toEqual(ids.map((id) => ({ id, status: null })));
+    await jobs.add(1, { id: 'new' });
+    const resumed = await batchOf(await watchJobs(jobs, { fromRevision: revision + 1 }));
+    expect(resumed.changes).toMatchObject([{ id: 'new' }]);
   }));
 
 test("'oldest' begins after a compaction, so a listener needs no first commit", () =>

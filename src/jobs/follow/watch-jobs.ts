@@ -37,7 +37,7 @@ export interface JobChange<Result = unknown> {
 
 /** One batch of `watchJobs`. A transaction can hold a write for each change, and two more. */
 export interface JobChanges<Result = unknown> {
-  /** All changes of the queue up to this revision have been delivered. It never falls. */
+  /** All changes of the queue up to this revision have been delivered. Ascending. */
   readonly revision: number;
   /**
    * In the order of their commits. Empty in the first batch of a watch without `fromRevision`, and
@@ -46,13 +46,8 @@ export interface JobChanges<Result = unknown> {
   readonly changes: readonly JobChange<Result>[];
 }
 
-/** A batch gathers commits up to these sizes. */
+/** A batch gathers commits up to these sizes. Nobody can resume inside one, so none is split. */
 const BATCH = { changesMax: 100, bytesMax: 512 * 1024 };
-/**
- * Only a commit with more changes is split, because a listener cannot resume inside it. Such a
- * commit lets ids expire, or returns the jobs of a lost worker. It is harmless to get that twice.
- */
-const UNSPLIT_CHANGES_MAX = 126;
 
 const REVISION = integer(1);
 const RULES: Rules<WatchJobsOptions> = {
@@ -146,9 +141,7 @@ async function* batchesOf(
         await refuseUnlessClosed(clerk, keys, event.type, revision);
         continue;
       }
-      while (commit.length > UNSPLIT_CHANGES_MAX)
-        yield { revision: revision - 1, changes: commit.splice(0, BATCH.changesMax) };
-      changes.push(...commit);
+      for (const change of commit) changes.push(change);
       bytes += value.length;
     }
     yield { revision: batch.revision, changes };

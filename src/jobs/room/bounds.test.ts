@@ -45,10 +45,8 @@ function add(clerk: Clerk, orders: string[], group = ''): Promise<unknown> {
 
 test('a worker reads only the ends of a long list', async () => {
   const clerk = newClerk();
-  await add(
-    clerk,
-    Array.from({ length: 200 }, (_, at) => `${at}`),
-  );
+  const orders = Array.from({ length: 200 }, (_, at) => `${at}`);
+  while (orders.length > 0) await add(clerk, orders.splice(0, 100));
   expect((await endsOf(new Access(clerk, keys, {}), ['ready'])).size).toBe(120);
 });
 

@@ -139,7 +139,7 @@ function restoreOf(queue: Queue, job: Job): RestoreJob {
 function open({ rows, revision, logTimeMs: nowMs }: CarriedState, root: Uint8Array): Queue {
   const tables = new MeteredTables(readOnly(rows));
   const context = { tables, revision, nowMs, leaseLives: () => false, hasStepKey: () => false };
-  return new Queue({ ...context, compactRevision: revision }, root);
+  return new Queue({ ...context, compactRevision: revision, changesMax: 0 }, root);
 }
 
 function readOnly(rows: CarriedState['rows']): QueueTables {

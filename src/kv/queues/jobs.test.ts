@@ -1,5 +1,12 @@
 import { beforeEach, expect, test } from 'vitest';
-import { JOB_LIMITS, MOVES, prefixRange } from '../../api/index.ts';
+import {
+  DEFAULT_LIMITS,
+  encodeCommand,
+  encodeRaisedCommand,
+  JOB_LIMITS,
+  MOVES,
+  prefixRange,
+} from '../../api/index.ts';
 import { del, put, readable, string, text, txn } from '../testing/harness.ts';
 import {
   idsOf,
@@ -59,7 +66,7 @@ test('jobs start by priority, and then in the order of their adds', () => {
   q.addAll(many(200));
   q.addAll('second', { priority: 2 });
   q.addAll('first also', { priority: 1 });
-  expect(q.take({ slots: 1_000 })).toBe(`first also second ${many(200)}`);
+  expect(`${q.take()} ${q.take({ slots: 1_000 })}`).toBe(`first also second ${many(200)}`);
 });
 
 test('begun work and new jobs take turns, so neither starves', () => {
@@ -140,10 +147,10 @@ test('a tick moves at most a thousand jobs, and asks for the next one', () => {
   expect([q.counts(), q.machine.queueTimes?.dueMs]).toEqual([{ ready: 1_000, delayed: 1 }, 5]);
 });
 
-test('a purge removes at most a thousand done jobs, and ends at a newer one', () => {
+test('a purge removes at most 126 done jobs, and ends at a newer one', () => {
   const done = (ids: string[], doneKeepMs: number) =>
     q.moves(...ids.map((id) => move('restore', { id, state: 'done', doneKeepMs })));
-  done(many(1_000).split(' '), 1_000);
+  done(many(126).split(' '), 1_000);
   done(['front'], 1_000);
   done(['behind'], 9_000);
   q.addAll('pending');
@@ -152,6 +159,32 @@ test('a purge removes at most a thousand done jobs, and ends at a newer one', ()
   expect([q.do('purge', { revision }), q.counts().done]).toEqual(['limited', 3]);
   expect([q.do('purge', { revision }), q.counts()]).toEqual(['ok', { done: 2, ready: 1 }]);
   expect(q.states('newer behind')).toBe('done done');
+});
+
+test('a take and a tick stop at 126 changes, and the next tick goes on', () => {
+  q.addAll(many(200));
+  expect([1, 2].map(() => q.taken({ slots: 1_000 }).length)).toEqual([126, 74]);
+  q.run({ type: 'leaseRevoke', lease: WORKER });
+  q.moves(move('tick'), move('tick'));
+  expect([q.journal().length, q.counts()]).toEqual([126, { ahead: 126, running: 74 }]);
+  q.pass(0);
+  expect(q.counts()).toEqual({ ahead: 200 });
+});
+
+test('a transaction has two changes fewer than its limit of operations, also a raised one', () => {
+  const adds = (count: number) =>
+    many(count)
+      .split(' ')
+      .map((id) => move('add', { id }));
+  expect(codeOf(q.run(txn([], [jobs(...adds(127))])))).toBe('TOO_LARGE');
+  const raised = (count: number) => {
+    const operation = txn([], [jobs(...adds(count))]);
+    const command = encodeCommand({ type: 'operation', session: null, operation });
+    const limits = { ...DEFAULT_LIMITS, txnOperationsMax: 300 };
+    q.applyBytes(encodeRaisedCommand({ type: 'whole', limits, command }));
+    return q.counts();
+  };
+  expect([raised(299), raised(298)]).toEqual([{}, { ready: 298 }]);
 });
 
 test('the bytes of large jobs end a tick, and refuse a transaction', () => {

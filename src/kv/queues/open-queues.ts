@@ -66,6 +66,7 @@ export class OpenQueues {
       const isBulk = move.type === 'tick' || move.type === 'reclaim' || move.type === 'purge';
       this.#count(isBulk ? JOB_LIMITS.jobsMax : result.jobs.length);
       if (queue.journalBytes > JOB_LIMITS.journalBytesMax) throw tooMuch();
+      if (queue.changesLeft < 0) throw tooManyChanges(this.#context);
       return result;
     });
     return {
@@ -208,6 +209,7 @@ function contextOf(mvcc: Mvcc): QueueContext {
     revision: mvcc.revision + 1,
     compactRevision: mvcc.compactRevision,
     nowMs: mvcc.leases.nowMs,
+    changesMax: mvcc.txnOperationsMax - JOB_LIMITS.listenerWrites,
     leaseLives: (lease) => mvcc.leases.lives(lease),
     hasStepKey: (root, name) => mvcc.find(stepKeyOf(root, name)) !== null,
   };
@@ -227,6 +229,11 @@ function otherGroup(id: Uint8Array): KvError {
   const advice = 'give each add of that key the same group, or cancel that job first';
   const message = `add: ${said}, or whether it keeps that group's order; ${advice}`;
   return new KvError('INVALID_ARGUMENT', message);
+}
+
+function tooManyChanges({ changesMax }: QueueContext): KvError {
+  const said = `a transaction adds or changes at most ${changesMax} jobs of one queue`;
+  return new KvError('TOO_LARGE', `${said}: split the work`);
 }
 
 function tooMuch(): KvError {

@@ -50,7 +50,7 @@ test.each([DELETE_ALL, del(OWNER)])('a deleted queue is empty, and gets no ticks
 test('the old value brings all jobs back, and the running ones return without a loss', () => {
   for (const part of [0, 1]) {
     q.addAll(Array.from({ length: 900 }, (_, at) => `j${part}-${at}`).join(' '));
-    q.take({ slots: 900 });
+    for (let takes = 0; takes < 9; takes++) q.take();
   }
   const bytes = q.machine.queueBytes;
   q.run(DELETE_ALL);

@@ -52,6 +52,8 @@ export interface QueueContext {
   readonly compactRevision: number;
   /** Log time. */
   readonly nowMs: number;
+  /** The lines of one queue's journal. */
+  readonly changesMax: number;
   readonly leaseLives: (lease: bigint) => boolean;
   /** True if this event of a job is stored. The name follows the prefix of all steps. */
   readonly hasStepKey: (root: Uint8Array, name: string) => boolean;
@@ -88,6 +90,7 @@ export class Queue {
   #addedBytes = 0;
   /** Null before its first line. A step's commit only checks a fence, and must stay cheap. */
   #journal: JournalWriter | null = null;
+  #changes = 0;
 
   constructor(context: QueueContext, root: Uint8Array, head?: Head) {
     this.context = context;
@@ -270,8 +273,14 @@ export class Queue {
     return this.#journal?.length ?? 0;
   }
 
+  /** The lines that the journal still has room for. Below 0, the transaction must be refused. */
+  get changesLeft(): number {
+    return this.context.changesMax - this.#changes;
+  }
+
   /** Tells the listeners of a change of the job's status. */
   note(change: JournalLine['change'], { id, status }: Pick<Job, 'id' | 'status'>): void {
+    this.#changes++;
     this.#journal ??= new JournalWriter();
     this.#journal.add(
       change,

@@ -33,7 +33,7 @@ export function take(queue: Queue, move: TakeJobs): JobMoveResult {
   if (head.isPaused) return only('paused');
   const room = roomIn(head, context.nowMs);
   if (room === 0) return { ...only('limited'), waitMs: rateWaitMs(head, context.nowMs) };
-  const jobs = takeJobs(queue, move, Math.min(move.slots, room));
+  const jobs = takeJobs(queue, move, Math.min(move.slots, room, queue.changesLeft));
   if (jobs.length === 0) return only('ok');
   countStarts(queue, jobs.length);
   const row = workerRowOf(context.tables, worker, queue.rootText);

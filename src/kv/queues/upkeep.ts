@@ -90,8 +90,8 @@ class Upkeep {
     this.#endBytes = queue.context.tables.bytes + JOB_LIMITS.tickBytes;
   }
 
-  get #hasBytes(): boolean {
-    return this.#queue.context.tables.bytes < this.#endBytes;
+  get #hasRoom(): boolean {
+    return this.#queue.context.tables.bytes < this.#endBytes && this.#queue.changesLeft > 0;
   }
 
   /** Moves the first jobs of a list. False if the budget has run out. */
@@ -100,13 +100,13 @@ class Upkeep {
     query: Omit<ListQuery, 'limit'>,
     move: (job: Job) => void,
   ): boolean {
-    const limit = this.#hasBytes ? this.#jobs : 0;
+    const limit = this.#hasRoom ? this.#jobs : 0;
     for (const { id } of this.#queue.list(list).first({ ...query, limit })) {
-      if (!this.#hasBytes) break;
+      if (!this.#hasRoom) break;
       this.#jobs--;
       move(this.#queue.job(id));
     }
-    return this.#jobs > 0 && this.#hasBytes;
+    return this.#jobs > 0 && this.#hasRoom;
   }
 
   /** Returns the jobs of lost workers. True if some may be left. */

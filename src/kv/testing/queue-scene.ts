@@ -75,7 +75,8 @@ export class QueueScene extends Users {
   }
 
   addAll(ids: string, given: Spelt<typeof MOVES.add> = {}): void {
-    this.moves(...ids.split(' ').map((id) => move('add', { id, key: `k-${id}`, ...given })));
+    const adds = ids.split(' ').map((id) => move('add', { id, key: `k-${id}`, ...given }));
+    while (adds.length > 0) this.moves(...adds.splice(0, 100));
   }
 
   taken(given: Spelt<typeof MOVES.take> = {}): readonly JobRecord[] {
