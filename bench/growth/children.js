@@ -29,7 +29,8 @@ export const CHILDREN = {
       costOfParent(scene, size, { concurrency: 20, pauseMs: 20 }, (run, items) =>
         scene.recipes.fanOut(run, 'all', items, { queue: 'parts' }),
       );
-    await row('a child of fanOut, by children', [1_000, 10_000], wide, ONCE);
+    // Up to `pendingMax`, a parent is suspended, and so watches no ends.
+    await row('a child of fanOut, by children', [1_500, 15_000], wide, ONCE);
   },
 };
 

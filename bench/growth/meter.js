@@ -6,7 +6,16 @@ import { format } from '../harness/figures.js';
 import { median, repeat, sleep } from '../harness/loops.js';
 import { settings } from '../harness/options.js';
 
-/** @typedef {Record<string, number>} Cost */
+/**
+ * @typedef {Record<string, number>} Cost
+ *
+ * @typedef {object} Answer The parts of any answer that have rows.
+ * @property {number} [count]
+ * @property {unknown[]} [kvs]
+ * @property {unknown[]} [events]
+ * @property {Answer[]} [results]
+ * @property {{ steps: unknown[] }[]} [jobs]
+ */
 
 /** The largest ratio between the last two sizes. A figure up to `floor` passes at any ratio. */
 const BOUNDS = {
@@ -31,18 +40,23 @@ export async function countRequests() {
   const end = () => meter.pending--;
   /** An empty poll is a cost of time, not of the work. @param {{ events?: unknown[] }} answer */
   const countPoll = ({ events }) => events?.length === 0 || count();
-  /** @param {{ count?: number, kvs?: unknown[], events?: unknown[] }} answer */
-  const countRows = ({ count = 0, kvs = [], events = [] }) => {
+  /** @param {Answer} answer */
+  const countRows = ({ count = 0, kvs = [], events = [], results = [], jobs = [] }) => {
     meter.rows += Math.max(count, kvs.length) + events.length;
+    for (const { steps } of jobs) meter.rows += 1 + steps.length;
+    for (const result of results) countRows(result);
   };
-  for (const name of ['write', 'ask', 'poll']) {
+  for (const name of ['write', 'ask', 'poll', 'take']) {
     const inner = ClerkCore.prototype[name];
     ClerkCore.prototype[name] = function (/** @type {unknown[]} */ ...given) {
       const answer = inner.apply(this, given);
       // The clerk's caller gets the error.
-      if (name !== 'write') answer.then(countRows, () => {});
+      answer.then(
+        (/** @type {any} */ got) => countRows(name === 'write' ? got.answer : got),
+        () => {},
+      );
       if (name === 'poll') answer.then(countPoll, count);
-      else {
+      else if (name !== 'take') {
         count();
         meter.pending++;
         answer.then(end, end);
@@ -85,7 +99,7 @@ export async function cost(units, work) {
 }
 
 /**
- * Adds the rows that reads and watches return or count, and the bytes of all changes.
+ * Adds the rows that reads, takes and watches return or count, and the bytes of all changes.
  * @param {import('../harness/clusters.js').Clerk} clerk @param {number} units
  * @param {() => Promise<unknown>} work
  */
