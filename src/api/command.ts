@@ -296,6 +296,8 @@ export interface Query {
    * then read it in pieces. Never sent. Default: the state machine's own limit.
    */
   readonly answerBytesMax?: number;
+  /** A range is refused if it has a queue, whose jobs its reader would miss. Never sent. */
+  readonly isOldExport?: true;
   /** The calling user, or null for the cluster itself. Never sent. Default: not logged in. */
   readonly caller?: Caller | null;
   /** A costly query is given up once this call is over. Never sent. */

@@ -136,6 +136,7 @@ export { heldTakeOf } from './queues/held-take.ts';
 export {
   checkpointsOf,
   decodeJournal,
+  isOwnerValue,
   JOB_CHANGES,
   type JournalLine,
   JournalWriter,

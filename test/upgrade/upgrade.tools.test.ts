@@ -16,6 +16,7 @@ import { LAST_RELEASE } from '../released/releases.ts';
 import { runRealShop } from '../shop/real.ts';
 import { compactAcrossUpgrade } from './compaction.ts';
 import { ExpiringLoad } from './expiring-load.ts';
+import { refuseOldExports } from './export.ts';
 import { shareLocks } from './locks.ts';
 import { type BuildName, type Builds, MixedBuild } from './mixed-build.ts';
 import { migrateThroughKills } from './queue.ts';
@@ -67,6 +68,10 @@ test('the shop keeps its promises through an upgrade', { timeout: 400_000 }, () 
 
 test('a migration of queues beside released programs survives kills', { timeout: 900_000 }, () =>
   migrateThroughKills(builds, join(directory, 'queues')),
+);
+
+test('a released export fails if it would lack jobs', { timeout: 120_000 }, () =>
+  refuseOldExports(builds, join(directory, 'exports')),
 );
 
 test('recipes share their locks with released ones', () => shareLocks(builds.released));

@@ -48,6 +48,11 @@ export function ownerKeyOf(root: Uint8Array): Uint8Array {
   return briefConcat(root, OWNER);
 }
 
+/** True if the value begins like the one that the state machine gives an owner key. */
+export function isOwnerValue(value: Uint8Array): boolean {
+  return /^\{"cluster":"\w*","revision":/.test(bytesKey(value.subarray(0, 128)));
+}
+
 /** Null for any other key. Each put and deletion asks, so most keys leave at their last byte. */
 export function rootOfOwnerKey(key: Uint8Array): Uint8Array | null {
   const length = key.length - OWNER.length;

@@ -1,5 +1,5 @@
 import type { FileHandle } from 'node:fs/promises';
-import { CARRIED_CHUNK, type CarriedKey, rootOfOwnerKey } from '../../api/index.ts';
+import { CARRIED_CHUNK, type CarriedKey, isOwnerValue, rootOfOwnerKey } from '../../api/index.ts';
 import type { Entry } from '../../client/index.ts';
 import { fetchCarriedJobs } from '../../client/internal.ts';
 import { compareBytes } from '../../lib/index.ts';
@@ -8,9 +8,6 @@ import { CliError, EXIT, orExit } from '../exit.ts';
 import type { Host } from '../host.ts';
 import { openNameless } from './input.ts';
 import { briefKey } from './shown.ts';
-
-/** The start of the value that the state machine gives an owner key. */
-const OWNER = /^\{"cluster":"\w*","revision":/;
 
 /** The jobs of an export. They wait in a temporary file, so that a slow output holds no member. */
 export class ExportedJobs implements AsyncDisposable {
@@ -73,7 +70,7 @@ function entryOf({ key, value }: CarriedKey): Entry<'bytes'> {
 
 function unlessOwner(entry: Entry<'bytes'>): Entry<'bytes'> {
   const root = rootOfOwnerKey(entry.key);
-  if (root === null || !OWNER.test(Buffer.from(entry.value).toString())) return entry;
+  if (root === null || !isOwnerValue(entry.value)) return entry;
   throw new CliError(
     EXIT.failed,
     `the jobs in ${briefKey(root)} can be exported only with their whole queue, and only as ` +

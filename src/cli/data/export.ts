@@ -89,7 +89,8 @@ async function exportTo(given: string, file: string, flags: ExportFlags, host: H
       if (past === null) await jobs?.fetch(prefix, flags, host);
       const fixed = past ?? jobs?.revision ?? null;
       const at = fixed === null ? calls : { ...calls, revision: fixed };
-      const found = await clerk.range({ prefix }, { ...at, countOnly: true });
+      // Without `keysOnly`, a member would take this for the export of 0.9.0.
+      const found = await clerk.range({ prefix }, { ...at, countOnly: true, keysOnly: true });
       const extent = { prefix, revision: fixed ?? found.revision, count: found.count };
       const warn = (said: string): void => host.err(`note: ${said}`);
       const written = await write({ clerk, calls, extent, jobs, format, withTtl, target, warn });

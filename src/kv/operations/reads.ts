@@ -14,6 +14,7 @@ import { atOnce, unreachable, type Work } from '../../lib/index.ts';
 import type { AccessGuard } from '../access/guard.ts';
 import type { Leases } from '../leases.ts';
 import type { Mvcc } from '../mvcc.ts';
+import { refuseOldExport } from '../queues/old-export.ts';
 import { refuseOldRange } from '../queues/seal.ts';
 import { isInKeyOrder } from '../range.ts';
 import { errorOf, refuse } from '../refusals.ts';
@@ -72,7 +73,7 @@ export function* answerQuery(query: Query, mvcc: Mvcc, parts: QueryParts): Work<
 }
 
 function* resultOf(
-  { serializable, query, answerBytesMax, caller, page }: Query,
+  { serializable, query, answerBytesMax, caller, page, isOldExport }: Query,
   mvcc: Mvcc,
   { guard, sessions, leases, nowMs }: QueryParts,
 ): Work<Answer> {
@@ -84,6 +85,11 @@ function* resultOf(
   mvcc.beginQuery(answerBytesMax);
   switch (query.type) {
     case 'range':
+      if (isOldExport === true) {
+        const count = yield* mvcc.range(query);
+        yield* refuseOldExport(mvcc, query);
+        return count;
+      }
       if (page === true) return yield* mvcc.page(query);
       if (isLongList(query, mvcc)) yield;
       return yield* mvcc.range(query);

@@ -1,3 +1,4 @@
+import type { KeyRange } from '../../api/index.ts';
 import { ByteReader, ByteWriter, bytesKey, EMPTY_BYTES } from '../../lib/index.ts';
 import { QUEUE_TIMES_KEY, QUEUES_KEY } from '../tables.ts';
 import { Head } from './head.ts';
@@ -24,6 +25,13 @@ export function firstRootFrom(tables: QueueTables, key: Uint8Array): Uint8Array 
   const span = { ...spanOf(HEADS), from: bytesOfText(HEADS + bytesKey(key)) };
   const [first] = tables.range('queues', span);
   return first?.key.slice(HEADS.length) ?? null;
+}
+
+/** The roots of the queues that begin inside this range. */
+export function* rootsInside(tables: QueueTables, { from, to }: KeyRange): Generator<Uint8Array> {
+  const end = to === null ? spanOf(HEADS).to : bytesOfText(HEADS + bytesKey(to));
+  const span = { from: bytesOfText(HEADS + bytesKey(from)), to: end };
+  for (const { key } of tables.range('queues', span)) yield key.slice(HEADS.length);
 }
 
 /** The size of all queues whose root begins with this prefix. */

@@ -34,10 +34,10 @@ export function serviceOf(service: KvService, caller: Caller | undefined): KvSer
 function queryOf(asked: Query, caller: Caller): Query {
   const { serializable, answerBytesMax, page, call, query } = asked;
   const isRare = page === true || asked.withUsages === true || asked.holdMs !== undefined;
-  if (isRare) return { ...asked, caller };
+  if (isRare || asked.isOldExport === true) return { ...asked, caller };
   if (answerBytesMax === undefined) return { serializable, caller, call, query };
   // This type makes the compiler report a field that is not copied.
-  const whole: Required<Omit<Query, 'page' | 'withUsages' | 'holdMs'>> = {
+  const whole: Required<Omit<Query, 'page' | 'withUsages' | 'holdMs' | 'isOldExport'>> = {
     serializable,
     answerBytesMax,
     caller,

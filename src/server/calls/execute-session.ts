@@ -31,6 +31,7 @@ import { assert, DecodeError, EMPTY_BYTES } from '../../lib/index.ts';
 import { EXECUTE_LIMITS, type ExecuteLimits } from '../base/limits.ts';
 import { type ClerkSupport, isWaiting } from '../member/service.ts';
 import { CALL_LIMITS } from './limits.ts';
+import { OldExportSigns } from './old-export.ts';
 
 /** Time between checks whether the cluster has a life yet, milliseconds. */
 const LOOK_MS = 100;
@@ -116,6 +117,7 @@ export class ExecuteSession {
   /** `Hello.fewAnswers` was sent. It holds for the rest of the stream. */
   #toldFewAnswers = false;
   #memberId: bigint | null = null;
+  readonly #oldExport = new OldExportSigns();
   readonly #endBeats: (() => void) | undefined;
 
   constructor(options: ExecuteOptions) {
@@ -198,7 +200,7 @@ export class ExecuteSession {
     this.#waiting.set(id, () => {
       call.isOver = true;
     });
-    service.read({ ...query, call }, reply);
+    service.read({ ...this.#oldExport.marked(query), call }, reply);
   }
 
   #poll(reply: Reply): Reply {
@@ -347,7 +349,9 @@ export class ExecuteSession {
       return { code: 'TOO_LARGE', message };
     }
     try {
-      return decodeCommand(command);
+      const decoded = decodeCommand(command);
+      this.#oldExport.note(decoded);
+      return decoded;
     } catch (error) {
       return unreadable(error);
     }
