@@ -78,3 +78,12 @@ slow('mistakes get one clear line', async () => {
   const nested = withVirtualCluster(() => withVirtualCluster(() => {}));
   await expect(nested).rejects.toThrow('cannot run inside another simulation');
 });
+
+test('a write takes no longer when the log begins a new segment', () =>
+  withVirtualCluster(async ({ clerk }) => {
+    for (let n = 0; n < 100; n++) {
+      const startMs = Date.now();
+      await clerk.put('large', 'x'.repeat(40_000));
+      expect(Date.now() - startMs).toBeLessThan(10);
+    }
+  }));

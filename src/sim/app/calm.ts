@@ -46,6 +46,7 @@ export async function withCalmScene<T>(
 ): Promise<T> {
   return await withVirtualGlobals('withVirtualCluster', async () => {
     const scene = new Scene(plan, null);
+    scene.stage.world.settlesDeferred = true;
     const machine: Machine = new Machine(
       scene,
       'test',

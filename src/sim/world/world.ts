@@ -28,6 +28,11 @@ export class World {
   readonly seed: number;
   /** The wall clock of all members. Null gives each start of a member its own. */
   memberWallMs: (() => number) | null = null;
+  /**
+   * Deferred work of a member may begin a rotation of its log, which uses promises. Unless this is
+   * set, they wait for a later event, and the member's disk seems slow meanwhile.
+   */
+  settlesDeferred = false;
   #nowUs = 0;
   #order = 0;
   #events = 0;
@@ -155,6 +160,7 @@ export class World {
     while (!done()) {
       const event = this.#runNext(endUs);
       if (event === null) return done();
+      if (this.settlesDeferred && event.kind === 'defer') this.movePromises();
       if (this.#promisesMoved || this.#events % SETTLES_EVERY === 0) await this.#settle();
       this.#finish(event);
     }
