@@ -37,7 +37,7 @@ interface Fleet {
     handler: JobHandler,
     options?: (own: Clerk) => WorkOptions,
   ): Promise<Process[]>;
-  /** Counts the answers to all clerks during the work and 700 ms more, except idle polls. */
+  /** Counts all answers during the work and 700 ms more, except idle polls and takes. */
   requestsOf(work: () => Promise<unknown>): Promise<number>;
 }
 
@@ -89,11 +89,14 @@ function withFleet<T>(use: (fleet: Fleet) => Promise<T>): Promise<T> {
 function requestCounter(backend: MachineBackend): Fleet['requestsOf'] {
   let requests = 0;
   const [read, execute] = [backend.read.bind(backend), backend.execute.bind(backend)];
-  backend.read = (query, reply) =>
-    read(query, (answer) => {
-      if (query.query.type !== 'changes' || Buffer.from(answer).includes('queue/')) requests++;
+  backend.read = (query, reply) => {
+    const holdEndsMs = Date.now() + (query.holdMs ?? Infinity);
+    return read(query, (answer) => {
+      const isEmptyPoll = query.query.type === 'changes' && !Buffer.from(answer).includes('queue/');
+      if (!isEmptyPoll && Date.now() < holdEndsMs) requests++;
       reply(answer);
     });
+  };
   backend.execute = (command) => {
     requests++;
     return execute(command);
