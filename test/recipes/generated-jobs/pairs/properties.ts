@@ -21,7 +21,9 @@ async function order(scene: PairScene): Promise<string | null> {
   await scene.submit(tasks, { concurrency: 3 });
   for (const { label } of tasks) await scene.startOf(label);
   const ran = scene.starts.map(({ label }) => label).join();
-  return ran === tasks.map(({ label }) => label).join() ? null : `the group ran ${ran}`;
+  if (ran !== tasks.map(({ label }) => label).join()) return `the group ran ${ran}`;
+  const early = scene.starts.find(({ atMs }, at) => atMs < (scene.starts[at - 1]?.endMs ?? 0));
+  return early === undefined ? null : `${early.label} began before the end of the job before it`;
 }
 
 /** Jobs that cannot begin arrive while others use the rate. */
