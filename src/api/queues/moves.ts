@@ -265,7 +265,7 @@ export interface JobMoveResult {
   readonly outcome: (typeof JOB_OUTCOMES)[number];
   /** The pending job that an `add` has met. */
   readonly id: Uint8Array;
-  /** With `limited` by the rate: the log time until the next start. */
+  /** If the rate refuses a start, or a take uses it up: the log time until the next start. */
   readonly waitMs: number;
   /** The jobs of a take. */
   readonly jobs: readonly JobRecord[];

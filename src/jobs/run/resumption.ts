@@ -77,10 +77,15 @@ export class Resumption {
     this.#owesStart.add(wait);
   }
 
+  /** True if the next work counts for the rate. */
+  get owesStart(): boolean {
+    return this.#owesStart.size > 0;
+  }
+
   /** Resolves when the run may go on, unless `mustEnd` is set then. Null if it need not wait. */
   goOn(request: Request): Promise<void> | null {
     const { next, isLocked = false } = request;
-    const needsStart = next === 'work' && this.#owesStart.size > 0;
+    const needsStart = next === 'work' && this.owesStart;
     const waits = [...(needsStart ? this.#owesStart : this.#waits)];
     // A retry that waits for the rate must not delay a deadline beside it.
     const isRetry = this.#waits.has('backoff');

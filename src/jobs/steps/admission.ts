@@ -68,12 +68,17 @@ export class Admission {
     const { resumption, scheduler, stop } = this.#call;
     const isLocked = [...place.scopes, ...place.possibleLocks].some((it) => it.isOpen());
     const mustFinish = this.hasReturned || this.#mustFinish(place);
+    const needsStart = next === 'work' && resumption.owesStart;
     const checks = resumption.goOn({ next, signal: stop.signal, isLocked, mustFinish });
     const awake = next === 'children' ? null : this.idle.end();
     // Calls go on one by one, in the order in which their waits ended. That order decides a race.
     if ((checks ?? awake) !== null)
       await this.untimed(scheduler.inTurn(Promise.all([checks, awake])));
-    return mustFinish || this.hasReturned || !resumption.mustEnd;
+    if (mustFinish || !resumption.mustEnd) return true;
+    if (!this.hasReturned || !needsStart) return this.hasReturned;
+    // The handler has returned meanwhile, so this work stays. A stop may have ended its booking.
+    resumption.note('backoff');
+    return await this.goOn(place, next);
   }
 
   /** True if a stopping worker leaves this step to the next one. */

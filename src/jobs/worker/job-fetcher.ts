@@ -60,7 +60,7 @@ export class JobFetcher {
   readonly #draining: AbortSignal;
   /** Takes and retries wait for the rate in this order, so that neither side always wins. */
   readonly #turns: CallOrder;
-  /** Ends the waits for a rate that no longer holds. */
+  /** Ends the waits for the rate, if a start may be allowed earlier than the store has said. */
   #outdated = new AbortController();
   /** A log time, and a time of our clock that was not later. */
   #sample: { readonly logMs: number; readonly ownMs: number } | null = null;
@@ -71,8 +71,8 @@ export class JobFetcher {
     this.#turns = new CallOrder(context.clock);
   }
 
-  /** Call it after a change of the queue's settings. */
-  useLimits(): void {
+  /** Call it after a change of the queue's settings, and after a take has cost no rate. */
+  endRateWaits(): void {
     this.#outdated.abort();
     this.#outdated = new AbortController();
   }
@@ -84,10 +84,12 @@ export class JobFetcher {
   async take(wanted: Pick<TakeJobs, 'slots'> & Partial<TakeJobs>): Promise<Take> {
     const take = async (): Promise<Take> => {
       while (!this.#draining.aborted) {
+        const outdated = this.#outdated.signal;
         const outcome = await this.#write(this.#requestFor(wanted));
         const result = await this.#resultOf(outcome, wanted.slots);
-        if (result === null || result.waitMs === 0) return { jobs: this.#jobsOf(result) };
-        await this.#untilRate(result.waitMs, this.#draining);
+        const waitMs = result?.outcome === 'limited' ? result.waitMs : 0;
+        if (waitMs === 0) return { jobs: this.#jobsOf(result) };
+        await this.#untilRate(waitMs, this.#draining, outdated);
       }
       return NOTHING;
     };
@@ -138,9 +140,10 @@ export class JobFetcher {
     const { keys, options } = this.#context;
     const book = async (): Promise<void> => {
       while (options.rate && !signal.aborted) {
+        const outdated = this.#outdated.signal;
         const [result] = resultsOf(await this.#write({ success: [movesOn(keys, [MOVES.book])] }));
         if (result?.outcome !== 'limited') return;
-        await this.#untilRate(result.waitMs, signal);
+        await this.#untilRate(result.waitMs, signal, outdated);
       }
     };
     await waitAtMost(this.#context.clock, this.#turns.run(['rate'], {}, book), undefined, signal);
@@ -184,6 +187,7 @@ export class JobFetcher {
     if (result === null || result.outcome === 'leaseEnded') throw lostError(keys.what);
     this.isPaused = result.outcome === 'paused';
     this.hasBacklog = result.jobs.length === slots || mayBeCut(result.jobs);
+    // A held take would get each start that the rate frees, and retries would get none.
     this.mayHaveJobs = this.hasBacklog || result.waitMs > 0;
     return result;
   }
@@ -192,8 +196,8 @@ export class JobFetcher {
     return result?.jobs.map((record) => woken(locate(this.#context.keys, record))) ?? [];
   }
 
-  async #untilRate(waitMs: number, signal: AbortSignal): Promise<void> {
-    const either = eitherOf(signal, this.#outdated.signal);
+  async #untilRate(waitMs: number, signal: AbortSignal, outdated: AbortSignal): Promise<void> {
+    const either = eitherOf(signal, outdated);
     await sleep(this.#context.clock, waitMs, either.signal).finally(either.release);
   }
 }

@@ -160,7 +160,7 @@ export class Worker {
   #useSettings(): void {
     const { globalConcurrency, rate } = this.#settings.present;
     Object.assign(this.#context.options, { globalConcurrency, rate });
-    this.#fetcher.useLimits();
+    this.#fetcher.endRateWaits();
     this.#wake();
   }
 
@@ -269,7 +269,8 @@ export class Worker {
       const slots = followsSuspect ? Math.min(1, limit) : limit;
       if (slots === 0 || isShort) this.#held?.abort();
       if (slots > 0 && isShort) await this.#takeBegunWork(slots);
-      else if (slots > 0 && this.#fetcher.mayHaveJobs) {
+      // A take may wait for the rate here, and the jobs of an open offer would wait with it.
+      else if (slots > 0 && this.#fetcher.mayHaveJobs && this.#held === null) {
         if (this.#takesAhead && !followsSuspect) this.#spawn(this.#take({ slots }));
         else await this.#take({ slots });
       } else {
@@ -434,6 +435,7 @@ export class Worker {
 
   #forget(run: Run): void {
     this.#runs.delete(run);
+    if (run.isUnused) this.#fetcher.endRateWaits();
     this.#free(run);
     const { room } = this.#services;
     if (room.isShort) room.noteEndOfRun(run.isPlain);

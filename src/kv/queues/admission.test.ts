@@ -194,6 +194,13 @@ test('takes and booked retries share the rate, and an unused take costs none', (
   expect(q.take()).toBe('c d');
 });
 
+test('a take that uses up the rate says when the next start is allowed', () => {
+  q.addAll('a b');
+  q.do('limit', { rateJobs: 2, ratePerMs: 64 });
+  const take = move('take', { lease: WORKER, slots: 1 });
+  expect(q.moves(take, take).map(({ waitMs }) => waitMs)).toEqual([0, 64]);
+});
+
 test('a refund for a take from before the period frees no start', () => {
   q.addAll('a b c');
   q.do('limit', { rateJobs: 1, ratePerMs: 64 });

@@ -38,7 +38,7 @@ export function take(queue: Queue, move: TakeJobs): JobMoveResult {
   countStarts(queue, jobs.length);
   const row = workerRowOf(context.tables, worker, queue.rootText);
   if (row.value === null) row.store(EMPTY_BYTES);
-  return { ...only('ok'), jobs };
+  return { ...only('ok'), jobs, waitMs: rateWaitMs(head, context.nowMs) };
 }
 
 /** A ready job, and the turn that follows its take. */

@@ -244,7 +244,7 @@ export class Moves {
       this.#note('running', job);
       jobs.push({ ...job });
     }
-    return { outcome: 'ok', jobs };
+    return { ...this.#rateRefusal(), outcome: 'ok', jobs };
   }
 
   #isLimited(): boolean {
