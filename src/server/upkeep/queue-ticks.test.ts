@@ -10,13 +10,15 @@ let clock: ManualClock;
 let q: QueueScene;
 let ticks: QueueTicks;
 let sent: Operation['type'][];
+/** If set, the ticks wait here, as in the log. */
+let inLog: (() => void)[] | null;
 let [leads, refuses, wallAheadMs] = [true, false, 0];
 
 const wallMs = (): number => clock.wallMs() + wallAheadMs;
 
 beforeEach(() => {
   [clock, q, sent] = [new ManualClock(), new QueueScene(), []];
-  [leads, refuses, wallAheadMs] = [true, false, 0];
+  [leads, refuses, wallAheadMs, inLog] = [true, false, 0, null];
   const startMs = q.timeMs - clock.nowMs();
   const logTimeMs = (): number => startMs + clock.nowMs();
   ticks = new QueueTicks({
@@ -32,7 +34,8 @@ beforeEach(() => {
       sent.push(operation.type);
       q.timeMs = logTimeMs();
       if (!refuses) q.run(operation);
-      done(!refuses);
+      if (inLog === null) done(!refuses);
+      else inLog.push(() => done(!refuses));
     },
   });
 });
@@ -80,4 +83,20 @@ test('a follower sends no tick, and a refused one is repeated after a pause', ()
   refuses = false;
   clock.advance(1);
   expect(q.states('a')).toBe('ready');
+});
+
+test('a backlog of upkeep gets several ticks in one round, and other upkeep gets one', () => {
+  const ids = Array.from({ length: 1_200 }, (_, at) => `${at}`);
+  q.addAll(ids.join(' '));
+  for (const id of ids) q.on(id, 'end', { keepMs: 64 });
+  q.addAll('later', { dueMs: wallMs() + 500 });
+  const log: (() => void)[] = [];
+  inLog = log;
+  ticks.look();
+  const round = (ms: number): number => {
+    clock.advance(ms);
+    return log.splice(0).map((commit) => commit()).length;
+  };
+  expect([round(100), round(1), round(1), q.counts()]).toEqual([1, 8, 8, { delayed: 1 }]);
+  expect([round(500), q.counts()]).toEqual([1, { ready: 1 }]);
 });

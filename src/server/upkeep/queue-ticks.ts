@@ -1,6 +1,7 @@
 import type { Operation } from '../../api/index.ts';
 import type { Clock, Timer } from '../../io/index.ts';
 import { type KvStateMachine, nextMarkMs } from '../../kv/index.ts';
+import { bytesKey } from '../../lib/index.ts';
 
 /** The wall clock may jump, so no timer is longer. */
 const LOOK_MS_MAX = 1_000;
@@ -8,6 +9,8 @@ const LOOK_MS_MAX = 1_000;
 const REFUSED_PAUSE_MS = 200;
 /** The queues that get a tick at once. Each tick may move a thousand jobs. */
 const QUEUES_MAX = 16;
+/** A tick lets only 126 jobs expire. With one in each round, busy workers could outrun expiry. */
+const BACKLOG_TICKS = 8;
 
 export interface QueueTickParts {
   readonly clock: Clock;
@@ -28,6 +31,8 @@ export class QueueTicks {
   /** True while ticks are in the log, or during the pause after a refusal. */
   #isBusy = false;
   #isClosed = false;
+  /** The queues and the log time of the last round of ticks. */
+  #last = { roots: new Set<string>(), endMs: 0 };
 
   constructor(parts: QueueTickParts) {
     this.#parts = parts;
@@ -74,6 +79,7 @@ export class QueueTicks {
     const done = (hasRun: boolean): void => {
       wasRefused ||= !hasRun;
       if (--left > 0 || this.#isClosed) return;
+      if (wasRefused) this.#last.roots.clear();
       if (wasRefused) return this.#wakeIn(REFUSED_PAUSE_MS);
       this.#isBusy = false;
       this.look();
@@ -85,12 +91,22 @@ export class QueueTicks {
     const { clock, machine, logTimeMs } = this.#parts;
     const now = { dueMs: Math.floor(clock.wallMs()), endMs: logTimeMs() };
     const moves = [{ type: 'tick', wallMs: now.dueMs }] as const;
-    const ticks = machine()
-      .dueQueues(now, QUEUES_MAX)
-      .map((root): Operation => {
-        return { type: 'txn', compares: [], success: [{ type: 'jobs', root, moves }], failure: [] };
-      });
+    const roots = machine().dueQueues(now, QUEUES_MAX);
+    const behind = this.#queuesBehind();
+    this.#last = { roots: new Set(roots.map((root) => bytesKey(root))), endMs: now.endMs };
+    const ticks = roots.flatMap((root) => {
+      const success = [{ type: 'jobs', root, moves }] as const;
+      const tick: Operation = { type: 'txn', compares: [], success, failure: [] };
+      return Array.from({ length: behind.has(bytesKey(root)) ? BACKLOG_TICKS : 1 }, () => tick);
+    });
     if (ticks.length > 0) return ticks;
     return this.#entryMsFor(machine().queueTimes?.endMs) <= now.endMs ? [{ type: 'skip' }] : [];
+  }
+
+  /** The queues whose last ticks have left upkeep that was due then. */
+  #queuesBehind(): Set<string> {
+    const { roots, endMs } = this.#last;
+    const due = this.#parts.machine().dueQueues({ dueMs: 0, endMs }, QUEUES_MAX);
+    return roots.intersection(new Set(due.map((root) => bytesKey(root))));
   }
 }
