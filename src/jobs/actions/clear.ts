@@ -1,3 +1,4 @@
+import type { ReadJobsResult } from '../../api/index.ts';
 import type { CallOptions, Condition, Entry } from '../../client/index.ts';
 import { asPartial, failCommit, queueResultOf } from '../../client/internal.ts';
 import { hasCode } from '../../work/index.ts';
@@ -31,6 +32,8 @@ import { changePages, commitMoves, PARALLEL_CHANGES_MAX } from './pages.ts';
 
 /** Jobs in one page. They fill several commands, because each page waits for two round trips. */
 const CLEARED_JOBS = 4 * SHARED_JOBS_MAX;
+/** A purge removes only as many jobs as a listener can store at once. */
+const PARALLEL_PURGES_MAX = 16;
 /** Each step counts as so many characters, so that `packed` bounds the steps of a command too. */
 const STEP_CHARACTERS = Math.ceil(SHARED_CHARACTERS_MAX / SHARED_JOBS_MAX);
 
@@ -93,8 +96,8 @@ export async function clearJobs(
     if (state === 'delayed')
       changed = await changePages(idleMarks(queue), changed, (marks) => marks.map(cancelIdle));
     // A purge ends at the first newer job, and the pages then find the jobs behind that one.
-    if (state === 'done' && store.accepts === undefined && lengthsOf(start).done > 0)
-      changed = await changePages(purges(queue, start.revision), changed, (each) => each);
+    if (state === 'done' && store.accepts === undefined)
+      changed = await changePages(purges(queue, start), changed, (each) => each);
     for (const list of state === 'ready' ? (['ahead', 'ready'] as const) : [state]) {
       if (lengthsOf(start)[list] === 0) continue;
       const pages = queue.pages({ list, limit: CLEARED_JOBS, isBrief: state === 'done' });
@@ -109,19 +112,20 @@ export function discardAllJobs(store: QueueStore, keys: Keys, calls: CallOptions
   return clearJobs(store, keys, ['failed'], callsOf(calls));
 }
 
-/** Removes jobs that were done at that revision. Gives their number for each command. */
-async function* purges(queue: Access, revision: number): AsyncGenerator<[Promise<number>]> {
+/** Removes the jobs that were done at that read. Gives their number for each command. */
+async function* purges(queue: Access, start: ReadJobsResult): AsyncGenerator<Promise<number>[]> {
   const { store, keys, calls } = queue;
   const count = readStep(keys, {});
-  const success = [count, movesOn(keys, [{ type: 'purge', revision }]), count];
+  const success = [count, movesOn(keys, [{ type: 'purge', revision: start.revision }]), count];
   let hasMore = true;
   const purge = async (): Promise<number> => {
     const [before, moved, after] = (await store.txn({ success }, calls).catch(failCommit)).results;
-    hasMore = queueResultOf('jobs', moved).results[0]?.outcome === 'limited';
+    hasMore &&= queueResultOf('jobs', moved).results[0]?.outcome === 'limited';
     const doneIn = (read: typeof before): number => lengthsOf(queueResultOf('readJobs', read)).done;
     return doneIn(before) - doneIn(after);
   };
-  while (hasMore) yield [purge()];
+  const length = Math.min(PARALLEL_PURGES_MAX, Math.ceil(lengthsOf(start).done / SHARED_JOBS_MAX));
+  while (hasMore && length > 0) yield Array.from({ length }, purge);
 }
 
 async function* idleMarks(queue: Access): AsyncGenerator<Entry[]> {

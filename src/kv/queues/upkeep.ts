@@ -100,7 +100,9 @@ class Upkeep {
     query: Omit<ListQuery, 'limit'>,
     move: (job: Job) => void,
   ): boolean {
-    const limit = this.#hasRoom ? this.#jobs : 0;
+    // Each done job takes a line of the journal.
+    const most = list === 'done' ? Math.min(this.#jobs, this.#queue.changesLeft) : this.#jobs;
+    const limit = this.#hasRoom ? most : 0;
     for (const { id } of this.#queue.list(list).first({ ...query, limit })) {
       if (!this.#hasRoom) break;
       this.#jobs--;
