@@ -49,7 +49,7 @@ export {
 } from './admin/listing.ts';
 export { isNewestCursor } from './admin/pages.ts';
 export { type ParentProgress, progressText, withProgress } from './admin/parent-progress.ts';
-export { ifStamped, previewRevision, stampJob, unchangedSince } from './admin/previews.ts';
+export { ifStamped, stampJob, unchangedSince } from './admin/previews.ts';
 export {
   NOT_SENT,
   type QueueReport,

@@ -51,8 +51,7 @@ import {
 import { type SendOptions, type SendOutcome, sendEvent, sendEventIn } from './producer/send.ts';
 import { sharedProducer } from './producer/shared-producer.ts';
 import { keysIn } from './producer/tx-adds.ts';
-import { Access, callsOf, type JobState, limited, type QueueStore } from './records/access.ts';
-import { QUEUE_LIMITS } from './records/limits.ts';
+import { Access, type JobState, limited } from './records/access.ts';
 import { queueAddress } from './records/queue-object.ts';
 import { traceAdd } from './records/tracing.ts';
 import type { JobHandler, JobHandlers, QueueWorker, WorkOptions } from './run/context.ts';
@@ -295,12 +294,11 @@ export function queue(owner: Clerk, name: string, options: QueueOptions = {}): Q
       const [data, given = {}] = rest;
       checkSend(keys, id, event, rest);
       const { tx } = given;
-      const store = limited(converting(clerk, keys), given);
-      if (tx === undefined)
-        return await sendEvent(store, keys, { id, name: event, data }, callsOf(given));
+      const own = new Access(limited(converting(clerk, keys), given), keys, given);
+      if (tx === undefined) return await sendEvent(own, { id, name: event, data });
       const into = { tx, keys: keysIn(clerk, keys, tx, 'send') };
       return await beforeCommit(tx, `${keys.what}: send`, () =>
-        sendEventIn(into, new Access(store, keys, given), { id, name: event, data }),
+        sendEventIn(into, own, { id, name: event, data }),
       );
     },
     work(handlers, given = {}) {
@@ -370,9 +368,9 @@ function checkDeduplication(what: string, { deduplication }: AddOptions): void {
 type OperatorsMethods = Omit<Queue, 'add' | 'send' | 'work' | 'result' | 'schedule' | BulkMethod>;
 
 function operatorsMethods(clerk: Clerk, keys: Keys): OperatorsMethods {
-  const storeFor = <T extends CallOptions>(method: string, given: T, rules: Rules<T>) => {
+  const accessFor = <T extends CallOptions>(method: string, given: T, rules: Rules<T>) => {
     checkOptions(`${keys.what}: ${method}`, given, rules);
-    return limited(converting(clerk, keys), given);
+    return new Access(limited(converting(clerk, keys), given), keys, given);
   };
   const onQueue =
     <R>(
@@ -381,53 +379,53 @@ function operatorsMethods(clerk: Clerk, keys: Keys): OperatorsMethods {
       rules = CALL_RULES,
     ) =>
     async (given: CallOptions = {}): Promise<R> =>
-      await call(new Access(storeFor(method, given, rules), keys, given), given);
+      await call(accessFor(method, given, rules), given);
   const onJob =
     <R>(
       method: string,
-      call: (...given: Parameters<typeof cancelJob>) => Promise<R>,
+      call: (queue: Access, id: string, given: CallOptions) => Promise<R>,
       rules = CALL_RULES,
     ) =>
     async (id: string, given: CallOptions = {}): Promise<R> => {
       check(`${keys.what}: ${method}: id`, id, NAME);
-      return await call(storeFor(method, given, rules), keys, id, given);
+      return await call(accessFor(method, given, rules), id, given);
     };
-  const cancel = async (store: QueueStore, _: Keys, id: string, given: CancelOptions) =>
+  const cancel = async (queue: Access, id: string, given: CancelOptions) =>
     given.children === true
-      ? (await cancelWithChildren(converting(clerk, keys), keys, id, given)).cancelled
-      : await cancelJob(store, keys, id, given);
+      ? (await cancelWithChildren(queue.through(converting(clerk, keys)), id)).cancelled
+      : await cancelJob(queue, id);
   return {
     counts: onQueue('counts', countJobs, COUNTS_RULES),
     summary: onQueue('summary', async (queue) => (await examineQueue(queue)).summary),
-    pause: onQueue('pause', ({ store, calls }) => setPaused(store, keys, true, calls)),
-    resume: onQueue('resume', ({ store, calls }) => setPaused(store, keys, false, calls)),
+    pause: onQueue('pause', (queue) => setPaused(queue, true)),
+    resume: onQueue('resume', (queue) => setPaused(queue, false)),
     inspect: onJob('inspect', inspectJob),
     discard: onJob('discard', discardJob),
     retry: onJob('retry', retryJob, RETRY_RULES),
     cancel: onJob('cancel', cancel, CANCEL_RULES),
-    unschedule: onJob('unschedule', (_, ...given) => removeSchedule(clerk, ...given)),
-    status: onJob('status', (store, _keys, id, calls) => new Access(store, keys, calls).status(id)),
+    unschedule: onJob('unschedule', (_, id, given) => removeSchedule(clerk, keys, id, given)),
+    status: onJob('status', (queue, id) => queue.status(id)),
     async reschedule(id, delayMs, given = {}) {
       check(`${keys.what}: reschedule: id`, id, NAME);
-      const store = storeFor('reschedule', given, RESCHEDULE_RULES);
+      const queue = accessFor('reschedule', given, RESCHEDULE_RULES);
       check(`${keys.what}: reschedule: delayMs`, delayMs, DELAY);
-      return await rescheduleJob(store, keys, id, delayMs, given);
+      return await rescheduleJob(queue, id, delayMs, given.sleep);
     },
     async changePriority(id, priority, given = {}) {
       check(`${keys.what}: changePriority: id`, id, NAME);
       check(`${keys.what}: changePriority: priority`, priority, NEW_PRIORITY);
-      const store = storeFor('changePriority', given, CALL_RULES);
-      return await changeJobPriority(new Access(store, keys, given), id, priority);
+      const queue = accessFor('changePriority', given, CALL_RULES);
+      return await changeJobPriority(queue, id, priority);
     },
     async list(state, given = {}) {
       check(`${keys.what}: list: state`, state, STATE);
-      const store = storeFor('list', given, LIST_RULES);
+      const queue = accessFor('list', given, LIST_RULES);
       const isNewest = isNewestCursor(given.after ?? '');
       if (isNewest && given.newestFirst === false)
         throw keys.invalid(
           'list: after comes from a page with newestFirst, so that cannot be false',
         );
-      return await listJobs(store, keys, state, isNewest ? { ...given, newestFirst: true } : given);
+      return await listJobs(queue, state, isNewest ? { ...given, newestFirst: true } : given);
     },
   };
 }
@@ -440,14 +438,11 @@ function bulkMethods(clerk: Clerk, keys: Keys): Pick<Queue, BulkMethod> {
   return {
     async failed(given = {}) {
       checkOptions(`${keys.what}: failed`, given, PAGE_RULES);
-      const jobs: FailedJob[] = [];
-      const limit = given.limit ?? QUEUE_LIMITS.listedJobs;
-      for await (const job of failedJobs(store, keys, { ...given, limit })) jobs.push(job);
-      return jobs;
+      return await Array.fromAsync(failedJobs(new Access(store, keys, given), given));
     },
     async retryAll(given = {}) {
       checkOptions(`${keys.what}: retryAll`, given, RETRY_RULES);
-      return (await retryAllJobs(store, keys, given)).retried;
+      return (await retryAllJobs(new Access(store, keys, given), given)).retried;
     },
     async clear(state, given = {}) {
       check(`${keys.what}: clear: state`, state, CLEARED_STATE);

@@ -7,7 +7,7 @@ import { Clerk } from '../../src/client/index.ts';
 import { Caller, type Exchange } from '../../src/etcd/testing/caller.ts';
 import * as call from '../../src/etcd/testing/exchanges.ts';
 import { failedStatus, fieldsOfJob, Keys } from '../../src/jobs/format/index.ts';
-import { stampJob } from '../../src/jobs/index.ts';
+import { Access, stampJob } from '../../src/jobs/index.ts';
 import { movesOn } from '../../src/jobs/records/writes.ts';
 import { type Draft, type MessageType, utf8Bytes } from '../../src/lib/index.ts';
 import { membersHashOf } from '../../src/server/dashboard/cluster.ts';
@@ -168,7 +168,7 @@ export class Keeper {
       return { ...MOVES.restore, ...fieldsOfJob(failure, 'k'), ...ended };
     });
     await store.txn({ success: [movesOn(keys, moves)] });
-    return (await stampJob(store, keys, FAILED_JOBS[0] ?? '')).stamp;
+    return (await stampJob(new Access(store, keys), FAILED_JOBS[0] ?? '')).stamp;
   }
 
   async #resetMembers(

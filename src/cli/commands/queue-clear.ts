@@ -1,9 +1,9 @@
 import {
+  Access,
   CLEARED_STATES,
   type ClearedState,
   clearJobs,
   Keys,
-  previewRevision,
   unchangedSince,
 } from '../../jobs/index.ts';
 import { suggest } from '../../lib/index.ts';
@@ -32,7 +32,7 @@ export async function clearQueue(
   const states = words.length === 0 ? PENDING : [...new Set(words.map(stateOf))];
   const cleared = await inQueue(call, async (jobs, calls, clerk) => {
     const keys = new Keys(name);
-    const revision = await previewRevision(clerk, keys, calls);
+    const { revision } = await new Access(clerk, keys, calls).look();
     const counts = await jobs.counts({ ...calls, withDone: states.some((at) => at === 'done') });
     const chosen = flags.yes ? states : states.filter((state) => counts[state] !== 0);
     if (!flags.yes && chosen.length > 0) {

@@ -2,6 +2,7 @@ import { Command } from 'commander';
 import type { Clerk } from '../../client/index.ts';
 import { sleepOrThrow, systemClock } from '../../io/index.ts';
 import {
+  Access,
   CLEARED_STATES,
   cancelWithChildren,
   discardAllJobs,
@@ -154,7 +155,7 @@ async function listQueues(names: string[], flags: Flags, host: Host): Promise<vo
     for await (const name of names.length > 0 ? names : queueNames(firstKeyOf(clerk, calls))) {
       const keys = new Keys(name);
       try {
-        rows.push({ name, ...(await reportOn(clerk, keys, calls)) });
+        rows.push({ name, ...(await reportOn(new Access(clerk, keys, calls))) });
       } catch (error) {
         if (!isUnconverted(error)) throw error;
         noteDoubt(host, explainUnconverted(keys, error).message);
@@ -178,8 +179,9 @@ function schedulesCommand(host: Host): Command {
       const limit = positiveFlag('--limit', flags.limit) ?? PAGE_JOBS;
       const { found, more } = await inQueue({ name, flags, host }, async (_jobs, calls, clerk) => {
         const keys = new Keys(name);
-        const report = await reportOn(clerk, keys, calls);
-        const found = await reportOnSchedules(clerk, keys, report, { ...calls, limit });
+        const own = new Access(clerk, keys, calls);
+        const report = await reportOn(own);
+        const found = await reportOnSchedules(own, report, limit);
         return { found, more: report.schedules > limit };
       });
       const rows = found.length === 0 ? `No schedules in ${word(name)}.\n` : schedulesText(found);
@@ -208,7 +210,7 @@ async function withTrends(
   const rows: ListedQueue[] = [];
   for (const { name, backlog } of earlier) {
     const keys = new Keys(name);
-    const report = await reportOn(clerk, keys, calls);
+    const report = await reportOn(new Access(clerk, keys, calls));
     const trend = { seconds, change: report.backlog - backlog, done: report.done };
     rows.push({ name, ...report, trend });
   }
@@ -233,7 +235,7 @@ function jobsCommand(host: Host): Command {
         const options = { ...calls, limit: PAGE_JOBS, newestFirst: flags.newestFirst === true };
         for (let from = {}; jobs.length <= limit;) {
           const page = await source.list(state, { ...options, ...from });
-          jobs.push(...(await withProgress(clerk, new Keys(name), page.jobs, calls)));
+          jobs.push(...(await withProgress(new Access(clerk, new Keys(name), calls), page.jobs)));
           if (page.next === null) return;
           from = { after: page.next };
         }
@@ -256,7 +258,9 @@ function showCommand(host: Host): Command {
     .action(async (name: string, id: string, flags: Flags) => {
       const [job = null] = await inQueue({ name, flags, host }, async (jobs, calls, clerk) => {
         const found = await jobs.inspect(id, calls);
-        return found === null ? [] : await withProgress(clerk, new Keys(name), [found], calls);
+        return found === null
+          ? []
+          : await withProgress(new Access(clerk, new Keys(name), calls), [found]);
       });
       if (job === null) {
         const said = `${word(name)} has no job ${word(id)}; it may be removed or long done`;
@@ -282,8 +286,8 @@ function failedCommand(host: Host): Command {
       const more = await inQueue({ name, flags, host }, async (_jobs, calls, clerk) => {
         const keys = new Keys(name);
         const store = withError(clerk, flags.error ?? null);
-        const options = { ...calls, limit: Math.min(limit + 1, Number.MAX_SAFE_INTEGER) };
-        for await (const job of failedJobs(store, keys, options)) jobs.push(job);
+        const options = { limit: Math.min(limit + 1, Number.MAX_SAFE_INTEGER) };
+        for await (const job of failedJobs(new Access(store, keys, calls), options)) jobs.push(job);
         return jobs.splice(limit).length > 0;
       });
       const cells = jobs.map(({ id, failedAt, attempts, error }) => [
@@ -303,7 +307,7 @@ function errorsCommand(host: Host): Command {
     .argument('<name>', 'the queue')
     .action(async (name: string, flags: Flags) => {
       const { groups, examined } = await inQueue({ name, flags, host }, (_jobs, calls, clerk) =>
-        groupFailures(clerk, new Keys(name), { ...calls, limit: Number.MAX_SAFE_INTEGER }),
+        groupFailures(new Access(clerk, new Keys(name), calls), { limit: Number.MAX_SAFE_INTEGER }),
       );
       const text =
         examined === 0 ? `No failed jobs in ${word(name)}.\n` : errorsText(groups, examined);
@@ -340,7 +344,7 @@ const CHANGES = {
     done: 'discarded',
     needs: 'failed',
     one: (jobs, id, calls) => jobs.discard(id, calls),
-    all: discardAllJobs,
+    all: ({ store, keys, calls }) => discardAllJobs(store, keys, calls),
   },
   cancel: {
     description: 'Deletes jobs that wait or run. They commit nothing more.',
@@ -403,11 +407,11 @@ function changeCommand(host: Host, verb: keyof typeof CHANGES): Command {
       await confirmRetry(name, flags, host);
     const missing: string[] = [];
     const outcome = await inQueue({ name, flags, host }, async (jobs, calls, clerk) => {
-      const [keys, options] = [new Keys(name), { ...calls, ...choice }];
-      if (all && flags.all)
-        return await all(withError(clerk, flags.error ?? null), keys, options).catch(inDoubt);
+      const own = new Access(withError(clerk, flags.error ?? null), new Keys(name), calls);
+      const options = { ...calls, ...choice };
+      if (all && flags.all) return await all(own, choice).catch(inDoubt);
       const chosen = new Set(ids);
-      if (flags.children) return await cancelParents({ clerk, keys, calls }, chosen, missing);
+      if (flags.children) return await cancelParents(own, chosen, missing);
       for (const id of chosen) {
         if (!(await one(jobs, id, options).catch(inDoubt))) missing.push(word(id));
       }
@@ -432,13 +436,13 @@ function changeCommand(host: Host, verb: keyof typeof CHANGES): Command {
 
 /** Returns the number of all cancelled jobs. `missing` gets the ids for which nothing was left. */
 async function cancelParents(
-  { clerk, keys, calls }: { clerk: Clerk; keys: Keys; calls: CallOptions },
+  own: Access,
   ids: Iterable<string>,
   missing: string[],
 ): Promise<number> {
   let count = 0;
   for (const id of ids) {
-    const { cancelled, children } = await cancelWithChildren(clerk, keys, id, calls).catch(inDoubt);
+    const { cancelled, children } = await cancelWithChildren(own, id).catch(inDoubt);
     if (!cancelled && children === 0) missing.push(word(id));
     count += Number(cancelled) + children;
   }

@@ -25,7 +25,7 @@ import {
   storedWorkerOf,
   workerNameOf,
 } from '../format/index.ts';
-import { Access, type Found, type QueueStore } from '../records/access.ts';
+import type { Access, Found } from '../records/access.ts';
 import { QUEUE_LIMITS } from '../records/limits.ts';
 import { tellParent } from '../records/parents.ts';
 import { chosenKeepMs, keepsHistory, readSettings } from '../records/settings.ts';
@@ -64,19 +64,13 @@ const SORTED_RETRIES_MAX = 100_000;
 const REOPENED_STEPS_MAX = 5;
 
 /** See `Queue.cancel`. The job's end breaks the fence of its worker. */
-export async function cancelJob(
-  store: QueueStore,
-  keys: Keys,
-  id: string,
-  calls: CallOptions,
-): Promise<boolean> {
-  const queue = new Access(store, keys, calls);
+export async function cancelJob(queue: Access, id: string): Promise<boolean> {
   const settings = await readSettings(queue);
   return await changePending(queue, id, async (place, retries) => {
     const { move, steps } = await planCancel(queue, place, settings);
     // A kept timeline must have each committed step, but fast steps must not prevent a cancel.
     const isExact = keepsHistory(place.job, settings) && retries < RETRIES_MAX / 10;
-    const key = { prefix: keys.checkpointsOf(id, null) };
+    const key = { prefix: queue.keys.checkpointsOf(id, null) };
     const stepsStay = { key, is: 'less', modRevision: place.readAt + 1 } as const;
     return fenced(place, move, steps, isExact ? [stepsStay] : []);
   });
@@ -120,16 +114,15 @@ export interface RescheduleOptions extends CallOptions {
   readonly sleep?: string;
 }
 
-/** See `Queue.reschedule`. With `sleep: null`, the handler runs and none of its waits ends. */
+/** See `Queue.reschedule`. If `sleep` is null, the handler runs and none of its waits ends. */
 export function rescheduleJob(
-  store: QueueStore,
-  keys: Keys,
+  queue: Access,
   id: string,
   delayMs: number,
-  { sleep, ...calls }: CallOptions & { readonly sleep?: string | null },
+  sleep: string | null | undefined,
 ): Promise<boolean> {
+  const { keys } = queue;
   const dueMs = dueAfter(delayMs);
-  const queue = new Access(store, keys, calls);
   return changePending(queue, id, async (place) => {
     const { order, record } = place;
     const mark = await readIdleMark(queue, place);
@@ -261,13 +254,8 @@ async function changePending(
 }
 
 /** Stops or resumes the taking of jobs. False if the queue was in that state already. */
-export async function setPaused(
-  store: QueueStore,
-  keys: Keys,
-  isPaused: boolean,
-  calls: CallOptions,
-): Promise<boolean> {
-  return (await commitMoves(new Access(store, keys, calls), [{ type: 'pause', isPaused }])) > 0;
+export async function setPaused(queue: Access, isPaused: boolean): Promise<boolean> {
+  return (await commitMoves(queue, [{ type: 'pause', isPaused }])) > 0;
 }
 
 /** Options of `retry` and `retryAll`. */
@@ -283,16 +271,10 @@ interface Refusal {
 }
 
 /** See `Queue.retry`. The job gets its old place. */
-export async function retryJob(
-  store: QueueStore,
-  keys: Keys,
-  id: string,
-  options: RetryOptions,
-): Promise<boolean> {
-  const queue = new Access(store, keys, options);
+export async function retryJob(queue: Access, id: string, options: RetryOptions): Promise<boolean> {
   const outcome = await commitRetry(queue, options, await planRetry(queue, id, options));
   if (typeof outcome === 'boolean') return outcome;
-  throw keys.invalid(`job ${JSON.stringify(id)} ${outcome.said}`);
+  throw queue.keys.invalid(`job ${JSON.stringify(id)} ${outcome.said}`);
 }
 
 /** Null if there is no job to retry. */
@@ -467,13 +449,7 @@ function reopenStep(keys: Keys, { id, order }: JobPlace, rows: JobRows, name: st
 }
 
 /** Deletes a failed job and frees its id. */
-export async function discardJob(
-  store: QueueStore,
-  keys: Keys,
-  id: string,
-  calls: CallOptions,
-): Promise<boolean> {
-  const queue = new Access(store, keys, calls);
+export async function discardJob(queue: Access, id: string): Promise<boolean> {
   const place = await queue.find(id, { isBrief: true });
   if (place === null || !isFailed(place)) return false;
   return await queue.commit(fenced(place, ending(place, { state: 'removed' })));
@@ -490,12 +466,7 @@ export interface RetryReport {
 }
 
 /** Retries each failed job once, unless `retry` would refuse it. */
-export async function retryAllJobs(
-  store: QueueStore,
-  keys: Keys,
-  options: RetryOptions,
-): Promise<RetryReport> {
-  const queue = new Access(store, keys, options);
+export async function retryAllJobs(queue: Access, options: RetryChoice): Promise<RetryReport> {
   const steps = new Set<string>();
   let skipped = 0;
   const left = noLeftJobs();

@@ -8,10 +8,9 @@ import {
   fanOutOrder,
   fanOutStates,
   type JobAddress,
-  type Keys,
   storedEventOf,
 } from '../format/index.ts';
-import { Access, type QueueStore } from '../records/access.ts';
+import type { Access } from '../records/access.ts';
 import type { JobPlace } from '../records/timeline.ts';
 import { cancelJob } from './actions.ts';
 import { countChanges, PARALLEL_CHANGES_MAX } from './pages.ts';
@@ -80,21 +79,19 @@ export interface CancelOptions extends CallOptions {
  * `children` counts the cancelled descendants.
  */
 export async function cancelWithChildren(
-  store: QueueStore,
-  keys: Keys,
+  queue: Access,
   id: string,
-  calls: CallOptions,
 ): Promise<{ cancelled: boolean; children: number }> {
   const waiting: JobAddress[] = [];
   const cancel = async (job: JobAddress): Promise<boolean> => {
-    const own = new Access(store, keys.sibling(job.queue), calls);
+    const own = queue.sibling(job.queue);
     const before = await presentChildren(own, job.id);
-    const isCancelled = await cancelJob(store, own.keys, job.id, calls);
+    const isCancelled = await cancelJob(own, job.id);
     const last = isCancelled || before === null ? await lastChildren(own, job.id) : null;
     for (const child of last ?? before ?? []) waiting.push(child);
     return isCancelled;
   };
-  const cancelled = await cancel({ queue: keys.name, id });
+  const cancelled = await cancel({ queue: queue.keys.name, id });
   let count = Number(cancelled);
   // The youngest go first, because the cancel of a running child lets the next one begin.
   while (waiting.length > 0)

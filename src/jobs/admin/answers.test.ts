@@ -6,7 +6,7 @@ import { slow } from '../../io/testing/tiers.ts';
 import { type Queue, queue } from '../../recipes/index.ts';
 import { retryAllJobs } from '../actions/actions.ts';
 import { bytesOf, childSignal, encode, Keys, NEVER_MS } from '../format/index.ts';
-import { SAMPLE_SIZE } from '../records/access.ts';
+import { Access, SAMPLE_SIZE } from '../records/access.ts';
 import { fenced, giveBack, movesOn, requeue } from '../records/writes.ts';
 import { hangFirstJob, shipOrder, takeFirstJob, workUntil } from '../testing/troubled-jobs.ts';
 import { forecastRetry, groupFailures, patternOf, withError } from './failures.ts';
@@ -31,7 +31,7 @@ function scene() {
     for (const [rest, row] of Object.entries(rows))
       await clerk.put(keys.checkpointsOf(id, null) + order + rest, encode({ atMs: 1, ...row }));
   };
-  return { clerk, jobs, suspend, report: () => reportOn(clerk, keys, {}) };
+  return { clerk, jobs, suspend, report: () => reportOn(new Access(clerk, keys)) };
 }
 
 slow('a job waits for a worker once an event that it awaits has come, and not before', async () => {
@@ -140,13 +140,13 @@ test('a group by status filters only its jobs, and a released id keeps its meani
   for (const [at, error] of errors.entries()) await jobs.add(error, { id: `m${at}` });
   await workUntil(jobs, ({ data }) => Promise.reject(new Error(String(data))), { failed: 3 });
   const idsOf = async (isByStatus: boolean) => {
-    const { groups } = await groupFailures(clerk, keys, { limit: 3, isByStatus });
-    const pages = groups.map(({ id }) => listJobs(clerk, keys, 'failed', {}, id));
+    const { groups } = await groupFailures(new Access(clerk, keys), { limit: 3, isByStatus });
+    const pages = groups.map(({ id }) => listJobs(new Access(clerk, keys), 'failed', {}, id));
     return (await Promise.all(pages)).map((page) => page.jobs.map(({ id }) => id));
   };
   expect(await idsOf(true)).toEqual([['m0'], ['m1'], ['m2']]);
   expect(await idsOf(false)).toEqual([['m0', 'm1', 'm2']]);
-  const { groups } = await groupFailures(clerk, keys, { limit: 3 });
+  const { groups } = await groupFailures(new Access(clerk, keys), { limit: 3 });
   expect(groups).toMatchObject([{ id: '74b8163c', pattern: 'SMTP # for #' }]);
 });
 
@@ -155,25 +155,25 @@ slow('failed jobs are grouped, filtered and retried by their error', async () =>
   for (const [at, status] of [503, 400, 503, 503].entries())
     await jobs.add(status, { id: `o${at}` });
   await workUntil(jobs, shipOrder, { failed: 4 });
-  const { groups } = await groupFailures(clerk, keys, { limit: 4 });
+  const { groups } = await groupFailures(new Access(clerk, keys), { limit: 4 });
   expect(groups).toMatchObject([
     { jobs: 3, pattern: 'step "ship": parcel # got status 503' },
     { jobs: 1 },
   ]);
-  const some = await groupFailures(clerk, keys, { limit: 3 });
+  const some = await groupFailures(new Access(clerk, keys), { limit: 3 });
   expect(some).toMatchObject({ examined: 3, isWhole: false });
   const filter = groups[0]?.id ?? '';
-  const page = await listJobs(clerk, keys, 'failed', { limit: 2 }, filter);
+  const page = await listJobs(new Access(clerk, keys), 'failed', { limit: 2 }, filter);
   expect(page).toMatchObject({ jobs: [{ id: 'o0' }, { id: 'o2' }], next: 'o2' });
   expect(await jobs.inspect('o0')).toMatchObject({
     failedSteps: [{ name: 'ship', isInDoubt: true }],
     timeline: [{ errorFields: { response: { data: { reason: expect.any(String) } } } }, {}],
   });
-  const forecast = await forecastRetry(clerk, keys, { limit: 4, filter: null });
+  const forecast = await forecastRetry(new Access(clerk, keys), { limit: 4, filter: null });
   expect(forecast).toMatchObject({ inDoubt: 3, steps: [{ name: 'ship', jobs: 4, inDoubt: 3 }] });
   const chosen = withError(clerk, filter);
-  expect((await retryAllJobs(chosen, keys, { from: 'ship' })).retried).toBe(3);
+  expect((await retryAllJobs(new Access(chosen, keys), { from: 'ship' })).retried).toBe(3);
   await workUntil(jobs, () => {}, { ready: 0, running: 0 });
   expect(await jobs.failed()).toMatchObject([{ id: 'o1' }]);
-  expect((await reportOn(clerk, keys, {})).done).toBe(3);
+  expect((await reportOn(new Access(clerk, keys))).done).toBe(3);
 });

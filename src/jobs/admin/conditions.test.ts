@@ -4,7 +4,7 @@ import { queuePartOf } from '../../client/internal.ts';
 import { queue } from '../../recipes/index.ts';
 import { sharedMember } from '../../recipes/testing/races.ts';
 import { bodyOf, encode, failedStatus, Keys } from '../format/index.ts';
-import { NAMES_IN_MEMORY_MAX } from '../records/access.ts';
+import { Access, NAMES_IN_MEMORY_MAX } from '../records/access.ts';
 import { tellParent } from '../records/parents.ts';
 import { ending, fenced } from '../records/writes.ts';
 import { failJobs } from '../testing/failed-jobs.ts';
@@ -152,7 +152,7 @@ test('a report of errors is bounded in jobs and in groups', async () => {
   const errorOf = (at: number) => at.toString(2).replaceAll('0', 'o').replaceAll('1', 'i');
   await Promise.all(Array.from({ length: limit }, (_, at) => jobs.add(errorOf(at))));
   await workUntil(jobs, ({ data }) => Promise.reject(new Error(`${data}`)), { failed: limit + 1 });
-  const report = await groupFailures(clerk, keys, { limit });
+  const report = await groupFailures(new Access(clerk, keys), { limit });
   expect([report.examined, report.groups.length]).toEqual([limit, limit - 1]);
 });
 
@@ -161,7 +161,7 @@ test('a report of errors reads more characters with a higher limit', async () =>
   await jobs.cancel('a');
   await Promise.all(Array.from({ length: 10 }, () => jobs.add('x'.repeat(200_000))));
   await workUntil(jobs, () => Promise.reject(new Error('down')), { failed: 10 });
-  const report = (limit: number) => groupFailures(clerk, keys, { limit });
+  const report = (limit: number) => groupFailures(new Access(clerk, keys), { limit });
   expect(await report(100)).toMatchObject({ examined: 9, isWhole: false });
   expect(await report(1_000)).toMatchObject({ examined: 10, isWhole: true });
 });
@@ -173,6 +173,6 @@ test('a page of failed jobs goes on after any id', async () => {
   const idsAfter = async (after: string) => (await jobs.failed({ after })).map(({ id }) => id);
   for (const [at, id] of ids.entries()) expect(await idsAfter(id)).toEqual(ids.slice(at + 1));
   expect(await idsAfter('aa')).toEqual(['ab', 'b']);
-  const page = await listJobs(clerk, new Keys('q'), 'failed', { after: 'a', limit: 2 });
+  const page = await listJobs(new Access(clerk, new Keys('q')), 'failed', { after: 'a', limit: 2 });
   expect(page).toMatchObject({ jobs: [{ id: 'a b' }, { id: 'a/b' }], next: 'a/b' });
 });

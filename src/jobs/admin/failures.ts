@@ -1,15 +1,8 @@
 import { createHash } from 'node:crypto';
-import type { CallOptions } from '../../client/index.ts';
 import { holdsKey, refusalByOthers } from '../actions/actions.ts';
 import { noLeftJobs, RetryPlan } from '../actions/retry-plan.ts';
-import {
-  isFailed,
-  type Keys,
-  type Located,
-  STORED_NAMES_MAX,
-  type StoredFailure,
-} from '../format/index.ts';
-import { Access, NAMES_IN_MEMORY_MAX, type QueueStore } from '../records/access.ts';
+import { isFailed, type Located, STORED_NAMES_MAX, type StoredFailure } from '../format/index.ts';
+import { type Access, NAMES_IN_MEMORY_MAX, type QueueStore } from '../records/access.ts';
 import { readRows } from '../records/timeline.ts';
 import { accepting } from './stores.ts';
 
@@ -92,13 +85,11 @@ export function withError(store: QueueStore, filter: string | null): QueueStore 
 
 /** The largest group first. Jobs beyond `NAMES_IN_MEMORY_MAX` groups count only as examined. */
 export async function groupFailures(
-  store: QueueStore,
-  keys: Keys,
-  { isByStatus = false, ...options }: CallOptions & { limit: number; isByStatus?: boolean },
+  queue: Access,
+  { limit, isByStatus = false }: { limit: number; isByStatus?: boolean },
 ): Promise<Coverage & { readonly groups: ErrorGroup[] }> {
   const found = new Map<string, { jobs: number; lastMs: number }>();
-  const queue = new Access(store, keys, options);
-  const coverage = await visitFailures(queue, options, ({ job: { error, failedMs } }) => {
+  const coverage = await visitFailures(queue, { limit }, ({ job: { error, failedMs } }) => {
     const pattern = patternOf(error, isByStatus);
     const { jobs, lastMs } = found.get(pattern) ?? { jobs: 0, lastMs: failedMs };
     if (jobs > 0 || found.size < NAMES_IN_MEMORY_MAX)
@@ -128,7 +119,7 @@ export interface RetryForecast extends Coverage {
   readonly steps: readonly { name: string; jobs: number; inDoubt: number }[];
 }
 
-interface ForecastOptions extends CallOptions {
+interface ForecastOptions {
   readonly limit: number;
   readonly filter: string | null;
   /** Only this job. */
@@ -136,11 +127,9 @@ interface ForecastOptions extends CallOptions {
 }
 
 export async function forecastRetry(
-  store: QueueStore,
-  keys: Keys,
+  queue: Access,
   { filter, ...options }: ForecastOptions,
 ): Promise<RetryForecast> {
-  const queue = new Access(store, keys, options);
   const steps = new Map<string, RetryForecast['steps'][number]>();
   const left = noLeftJobs();
   let jobs = 0;

@@ -24,11 +24,10 @@ import {
 } from '../format/index.ts';
 import { upgradedHistory } from '../migration/index.ts';
 import {
-  Access,
+  type Access,
   type JobState,
   KEYS_PER_READ,
   LISTED_CHARACTERS_MAX,
-  type QueueStore,
 } from '../records/access.ts';
 import { QUEUE_LIMITS } from '../records/limits.ts';
 import {
@@ -167,14 +166,12 @@ export interface JobPage<Data = unknown> {
 
 /** In the order of their ids. */
 export async function* failedJobs(
-  store: QueueStore,
-  keys: Keys,
-  { after, limit, ...calls }: FailedOptions & { readonly limit: number },
+  queue: Access,
+  { after, limit = QUEUE_LIMITS.listedJobs }: FailedOptions,
 ): AsyncGenerator<FailedJob> {
-  const queue = new Access(store, keys, calls);
   const from = after === undefined ? EMPTY_BYTES : afterFailedJob(idBytes(after));
   let left = limit;
-  const size = store.accepts === undefined ? limit : KEYS_PER_READ;
+  const size = queue.store.accepts === undefined ? limit : KEYS_PER_READ;
   for await (const place of queue.jobs({ list: 'failed', after: from, limit: size })) {
     if (!isFailed(place)) continue;
     const { job } = place;
@@ -191,13 +188,11 @@ export async function* failedJobs(
  * the queue. `filter` is one of `matchesError`.
  */
 export async function listJobs(
-  store: QueueStore,
-  keys: Keys,
+  queue: Access,
   state: JobState,
-  { after, newestFirst = false, limit = QUEUE_LIMITS.listedJobs, ...calls }: ListOptions,
+  { after, newestFirst = false, limit = QUEUE_LIMITS.listedJobs }: ListOptions,
   filter: string | null = null,
 ): Promise<JobPage> {
-  const queue = new Access(store, keys, calls);
   const readsMax = Math.max(SEARCH.perJob * limit, SEARCH.min);
   const runOf = runReader(queue);
   const jobs: ListedJob[] = [];
@@ -206,7 +201,7 @@ export async function listJobs(
   for await (const { found, next } of stretchesOf(queue, state, start)) {
     for (const each of found) {
       const isJob = 'record' in each;
-      const job = isJob ? await readListed(queue, each) : cancelledJob(keys, each);
+      const job = isJob ? await readListed(queue, each) : cancelledJob(queue.keys, each);
       characters += isJob ? sizeOf(each.record) : each.value.length;
       if (job?.state !== state || (filter !== null && !matchesError(job.error ?? '', filter)))
         continue;
@@ -224,13 +219,8 @@ function sizeOf({ status, body, data }: JobRecord): number {
 }
 
 /** See `Queue.inspect`. */
-export async function inspectJob(
-  store: QueueStore,
-  keys: Keys,
-  id: string,
-  calls: CallOptions,
-): Promise<JobDetails | null> {
-  const present = new Access(store, keys, calls);
+export async function inspectJob(present: Access, id: string): Promise<JobDetails | null> {
+  const { keys } = present;
   const place = await present.find(id);
   if (place === null) {
     const mark = await present.get(keys.cancelled + id);

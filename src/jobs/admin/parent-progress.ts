@@ -1,7 +1,6 @@
-import type { CallOptions } from '../../client/index.ts';
 import { type ChildCounts, countChildren } from '../actions/children.ts';
-import { attemptsOf, type Keys } from '../format/index.ts';
-import { Access, type QueueStore } from '../records/access.ts';
+import { attemptsOf } from '../format/index.ts';
+import type { Access, QueueStore } from '../records/access.ts';
 import type { ListedJob } from './listing.ts';
 import { forwarding } from './stores.ts';
 
@@ -26,11 +25,10 @@ export function progressText({ total, ended, failed }: ChildCounts): string {
 
 /** The same jobs. Parents get their progress, until `CHILD_ROWS_MAX` rows have been read. */
 export async function withProgress<Job extends ListedJob>(
-  store: QueueStore,
-  keys: Keys,
+  given: Access,
   jobs: readonly Job[],
-  calls: CallOptions,
 ): Promise<(Job & ParentProgress)[]> {
+  const { store } = given;
   let rows = 0;
   const metered: QueueStore = {
     ...forwarding(store),
@@ -41,7 +39,7 @@ export async function withProgress<Job extends ListedJob>(
       }
     },
   };
-  const queue = new Access(metered, keys, calls);
+  const queue = given.through(metered);
   const shown: (Job & ParentProgress)[] = [];
   for (const job of jobs) {
     const progress = rows < CHILD_ROWS_MAX ? await progressOf(queue, job) : {};

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import type { CallOptions, Condition } from '../../client/index.ts';
+import type { Condition } from '../../client/index.ts';
 import { jobCondition, queuePartOf } from '../../client/internal.ts';
 import { idBytes, isFailed, isPending, type Keys, runsOf } from '../format/index.ts';
 import { Access, type QueueStore } from '../records/access.ts';
@@ -20,8 +20,8 @@ interface Stamped {
  * A hash that changes when a job is replaced, begins, gets an event, ends a step or wait, or fails.
  * Progress, failed attempts and the ends of children leave it, so a busy parent can be cancelled.
  */
-export async function stampJob(store: QueueStore, keys: Keys, id: string): Promise<Stamped> {
-  const present = new Access(store, keys, {});
+export async function stampJob(present: Access, id: string): Promise<Stamped> {
+  const { keys } = present;
   const place = await present.find(id);
   if (place === null || place.record.state === 'done') {
     const conditions = [jobCondition(keys.rootBytes, idBytes(id), place?.revision ?? 0)];
@@ -45,17 +45,17 @@ export async function stampJob(store: QueueStore, keys: Keys, id: string): Promi
 
 /** The first commit of this store needs the job's stamp to be `stamp`, or it throws `refusal()`. */
 export function ifStamped(
-  store: QueueStore,
-  keys: Keys,
+  queue: Access,
   { id, stamp, refusal }: { id: string; stamp: string; refusal: () => Error },
 ): QueueStore {
+  const { store } = queue;
   let hasCommitted = false;
   return {
     ...forwarding(store),
     async txn(request, options) {
       const isRead = queuePartOf(request.success?.[0] ?? { txn: {} })?.type === 'readJobs';
       if (hasCommitted || isRead) return await store.txn(request, options);
-      const present = await stampJob(store, keys, id);
+      const present = await stampJob(queue, id);
       if (present.stamp !== stamp) throw refusal();
       const compares = [...(request.compares ?? []), ...present.conditions];
       const outcome = await store.txn({ ...request, compares }, options);
@@ -65,16 +65,10 @@ export function ifStamped(
   };
 }
 
-/** The revision to give to `unchangedSince`. Read it before the preview's counts. */
-export async function previewRevision(
-  store: QueueStore,
-  keys: Keys,
-  calls: CallOptions = {},
-): Promise<number> {
-  return (await new Access(store, keys, calls).look()).revision;
-}
-
-/** A store whose lists omit the jobs that have arrived, moved or got an event after `revision`. */
+/**
+ * A store whose lists omit the jobs that have arrived, moved or got an event after `revision`. Read
+ * that with `Access.look`, before the preview's counts.
+ */
 export function unchangedSince(store: QueueStore, keys: Keys, revision: number): QueueStore {
   const queue = new Access(store, keys, {});
   const hasKey = async (prefix: string, minModRevision = 1): Promise<boolean> =>

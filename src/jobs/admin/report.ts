@@ -1,6 +1,5 @@
-import type { CallOptions } from '../../client/index.ts';
-import { ifReadable, type Keys, scheduleOf } from '../format/index.ts';
-import { Access, type QueueStore } from '../records/access.ts';
+import { ifReadable, scheduleOf } from '../format/index.ts';
+import type { Access } from '../records/access.ts';
 import { countDue, examineQueue, type QueueCounts } from './counts.ts';
 import type { LongRun } from './runs.ts';
 
@@ -72,13 +71,8 @@ export interface ScheduleReport {
 }
 
 /** A key with other data becomes a trouble, and the figures come from the remaining keys. */
-export async function reportOn(
-  store: QueueStore,
-  keys: Keys,
-  calls: CallOptions,
-): Promise<QueueReport> {
+export async function reportOn(queue: Access): Promise<QueueReport> {
   const troubles: Trouble[] = [];
-  const queue = new Access(store, keys, calls);
   const found = await examineQueue(queue, () => {
     troubles[0] = 'unreadable key';
   });
@@ -122,12 +116,11 @@ function overdueMsOf(dueMs: number | null, queue: Attendance): number | null {
 
 /** The first schedules by their next time, so overdue ones lead. Unreadable ones are left out. */
 export async function reportOnSchedules(
-  store: QueueStore,
-  keys: Keys,
+  queue: Access,
   attendance: Attendance,
-  { limit, ...calls }: CallOptions & { readonly limit: number },
+  limit: number,
 ): Promise<ScheduleReport[]> {
-  const queue = new Access(store, keys, calls);
+  const { keys } = queue;
   const found = new Map<string, ScheduleReport>();
   for await (const { key } of queue.scan(keys.dueSchedules, { keysOnly: true, limit })) {
     const id = key.slice(keys.dueAt(0).length);

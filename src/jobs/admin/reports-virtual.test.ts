@@ -4,6 +4,7 @@ import { slow } from '../../io/testing/tiers.ts';
 import { fanOut, type JobHandler, queue } from '../../recipes/index.ts';
 import { retryAllJobs } from '../actions/actions.ts';
 import { encode, Keys } from '../format/index.ts';
+import { Access } from '../records/access.ts';
 import { collectWarnings, down, HOUR_MS, withQueue } from '../testing/job-scene.ts';
 import { missSchedule, shipOrder } from '../testing/troubled-jobs.ts';
 import { forecastRetry } from './failures.ts';
@@ -15,7 +16,7 @@ collectWarnings();
 
 slow('a schedule is overdue from its time until a worker comes, unless its queue is paused', () =>
   withQueue(async ({ clerk, jobs, work }) => {
-    const report = () => reportOn(clerk, keys, {});
+    const report = () => reportOn(new Access(clerk, keys));
     const well = { schedules: 2, overdueSchedules: 0, overdueMs: null, troubles: [] };
     await jobs.schedule('a', { everyMs: HOUR_MS });
     const { nextAt } = await jobs.schedule('b', { everyMs: 10_000, name: 'bill' });
@@ -23,7 +24,7 @@ slow('a schedule is overdue from its time until a worker comes, unless its queue
     await wait(25_000);
     expect(await jobs.summary()).toMatchObject({ delayed: 0, due: 0, waitingSince: nextAt });
     expect(await report()).toMatchObject({ overdueSchedules: 1, troubles: ['no worker'] });
-    expect(await reportOnSchedules(clerk, keys, await report(), { limit: 5 })).toMatchObject([
+    expect(await reportOnSchedules(new Access(clerk, keys), await report(), 5)).toMatchObject([
       { id: 'b', name: 'bill', overdueMs: expect.closeTo(15_000, -3) },
       { id: 'a', overdueMs: null },
     ]);
@@ -40,9 +41,12 @@ test('beside a worker that adds no job, a schedule is overdue after a minute', (
   withQueue(async ({ clerk }) => {
     await clerk.put(`${keys.workers}old`, encode({ holder: 'web-1:4711' }));
     await missSchedule(clerk, 'q', 'late', 30_000);
-    expect(await reportOn(clerk, keys, {})).toMatchObject({ overdueSchedules: 0, troubles: [] });
+    expect(await reportOn(new Access(clerk, keys))).toMatchObject({
+      overdueSchedules: 0,
+      troubles: [],
+    });
     await missSchedule(clerk, 'q', 'missed', 90_000);
-    expect(await reportOn(clerk, keys, {})).toMatchObject({ overdueSchedules: 1, due: 2 });
+    expect(await reportOn(new Access(clerk, keys))).toMatchObject({ overdueSchedules: 1, due: 2 });
   }));
 
 slow('the report names a missing handler until a worker has it', () =>
@@ -50,10 +54,10 @@ slow('the report names a missing handler until a worker has it', () =>
     work({ resize() {} });
     await jobs.add(null, { id: 'a', name: 'crop' });
     await wait(5_000);
-    expect((await reportOn(clerk, keys, {})).missingHandler).toBe('crop');
+    expect((await reportOn(new Access(clerk, keys))).missingHandler).toBe('crop');
     work({ crop: () => 'ok' });
     expect(await end()).toBe('ok');
-    expect((await reportOn(clerk, keys, {})).missingHandler).toBe(null);
+    expect((await reportOn(new Access(clerk, keys))).missingHandler).toBe(null);
   }),
 );
 
@@ -79,16 +83,16 @@ slow.each([
     }
     await stop();
     const [[id = ''], all] = [ids, { limit: 100, filter: null }];
-    expect(await forecastRetry(clerk, keys, all)).toMatchObject({
+    expect(await forecastRetry(new Access(clerk, keys), all)).toMatchObject({
       ...{ jobs: 5, outdated: 2, parent: 1, inDoubt: 1 },
       steps: [{ name: 'ship', jobs: 1 }],
     });
-    expect(await forecastRetry(clerk, keys, { ...all, id })).toMatchObject({
+    expect(await forecastRetry(new Access(clerk, keys), { ...all, id })).toMatchObject({
       jobs: 1,
       outdated: 1,
     });
     await expect(jobs.retry(id)).rejects.toThrow(/ran more steps .* followed by a newer job/);
-    expect(await retryAllJobs(clerk, keys, choice)).toMatchObject({ retried, left });
+    expect(await retryAllJobs(new Access(clerk, keys), choice)).toMatchObject({ retried, left });
   }),
 );
 
@@ -106,7 +110,7 @@ slow.each<[string, JobHandler]>([
     const parent: JobHandler = (job, run) => Promise.all([adds(job, run), run.waitFor('paid')]);
     const progress = async (state: 'ready' | 'delayed' = 'delayed') => {
       await wait(5_000);
-      const [job] = await withProgress(clerk, keys, (await jobs.list(state)).jobs, {});
+      const [job] = await withProgress(new Access(clerk, keys), (await jobs.list(state)).jobs);
       return [job?.children && progressText(job.children), job?.events];
     };
     await jobs.add(null);

@@ -15,7 +15,7 @@ import {
   storedWaitOf,
   withField,
 } from '../format/index.ts';
-import { Access, type QueueStore } from '../records/access.ts';
+import type { Access } from '../records/access.ts';
 import { HandlerTx } from '../records/handler-tx.ts';
 import { QUEUE_LIMITS, storedJson } from '../records/limits.ts';
 import { exists, movesOn, RETRIES_MAX, resultsOf, useReserve } from '../records/writes.ts';
@@ -63,13 +63,8 @@ interface Refusal {
 const keysByTx = new WeakMap<object, Set<string>>();
 
 /** See `Queue.send`. An event that its suspended job awaits takes one command, and no read. */
-export async function sendEvent(
-  store: QueueStore,
-  keys: Keys,
-  event: JobEvent,
-  calls: CallOptions,
-): Promise<SendOutcome> {
-  const queue = new Access(store, keys, calls);
+export async function sendEvent(queue: Access, event: JobEvent): Promise<SendOutcome> {
+  const { store, keys, calls } = queue;
   const plain = moveOf(keys, event);
   const commit = async (move: typeof plain, more: Step[] = []) => {
     const success = [movesOn(keys, [move]), ...more];

@@ -107,7 +107,7 @@ export class Access {
   readonly #reads: ReadOptions;
 
   /** It takes only `signal` and `timeoutMs` from the options. Keys are read at `revision`. */
-  constructor(store: QueueStore, keys: Keys, options: CallOptions, revision?: number) {
+  constructor(store: QueueStore, keys: Keys, options: CallOptions = {}, revision?: number) {
     this.store = store;
     this.keys = keys;
     this.calls = callsOf(options);
@@ -116,6 +116,11 @@ export class Access {
 
   at(revision: number): Access {
     return new Access(this.store, this.keys, this.calls, revision);
+  }
+
+  /** The same requests through another store, such as one that leaves out some jobs. */
+  through(store: QueueStore): Access {
+    return new Access(store, this.keys, this.calls);
   }
 
   sibling(queue: string): Access {

@@ -248,7 +248,7 @@ test.each<[string, JobHandler, WorkOptions]>([
     await sleep(500);
     await expect(jobs.retry('a')).rejects.toThrow('may have been undone by its failureQueue');
     expect(await jobs.retryAll()).toBe(0);
-    const forecast = await forecastRetry(clerk, KEYS, { limit: 9, filter: null });
+    const forecast = await forecastRetry(new Access(clerk, KEYS), { limit: 9, filter: null });
     expect(forecast).toMatchObject({ jobs: 1, cleanUp: 1 });
     expect(await jobs.retry('a', { force: true })).toBe(true);
     expect(await failures.counts()).toMatchObject(NO_JOBS);
@@ -285,7 +285,7 @@ test('a failure of 0.9.0 needs force if its queue has a failureQueue', () =>
     await forgetCleanUp(clerk);
     await expect(jobs.retry('a')).rejects.toThrow(/failureQueue "failures" may undo.*force/);
     expect(await jobs.retryAll()).toBe(0);
-    const forecast = await forecastRetry(clerk, KEYS, { limit: 9, filter: null });
+    const forecast = await forecastRetry(new Access(clerk, KEYS), { limit: 9, filter: null });
     expect(forecast).toMatchObject({ jobs: 1, cleanUp: 1 });
     expect([await jobs.retry('a', { force: true }), await end()]).toEqual([true, 'published']);
   }));
@@ -311,7 +311,7 @@ test('retry is refused if that job begins just before its commit', () =>
 test('retryAll reports a job whose clean-up begins just before its commit', () =>
   withFailure(async ({ clerk }) => {
     beforeTxn(clerk, () => takeJob(clerk, KEYS.sibling('failures')), 'requeue');
-    const report = await retryAllJobs(clerk, KEYS, {});
+    const report = await retryAllJobs(new Access(clerk, KEYS), {});
     expect(report).toMatchObject({ retried: 0, skipped: 1, left: { cleanUp: 1 } });
   }));
 

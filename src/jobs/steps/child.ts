@@ -12,7 +12,6 @@ import {
   type StoredOutcome,
   storedEventOf,
 } from '../format/index.ts';
-import { converting } from '../migration/index.ts';
 import { CallOrder } from '../producer/call-order.ts';
 import type { JobOptions } from '../producer/options.ts';
 import { type AddOutcome, type Origin, Producer } from '../producer/producer.ts';
@@ -211,7 +210,7 @@ export class Child {
   /** Forgets an earlier failure, and retries the child. False if there is no such job any more. */
   async #revive(child: JobAddress): Promise<boolean> {
     const { context, stop } = this.#call;
-    const { clerk, keys } = context;
+    const { keys } = context;
     for (let event = await this.#event(); event !== null; event = await this.#event()) {
       if (storedEventOf(keys, event).caught === undefined) return true;
       const { key, modRevision } = event;
@@ -219,12 +218,7 @@ export class Child {
     }
     const status = await statusOfChild(this.#call, child);
     if (status?.state === 'failed')
-      await retryJob(
-        converting(clerk, keys),
-        keys.sibling(child.queue),
-        child.id,
-        withoutTimeout(stop.signal),
-      );
+      await retryJob(accessOf(context, stop.signal).sibling(child.queue), child.id, {});
     return status !== null || (await this.#event()) !== null;
   }
 

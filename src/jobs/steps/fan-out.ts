@@ -283,12 +283,12 @@ export class FanOut {
 
   /** Retries failed children in their order. Returns those that are gone. */
   async #revive(log: FanOutLog, indexes: readonly number[]): Promise<number[]> {
-    const { store, keys, calls } = this.#queue.sibling(log.state.queue);
+    const queue = this.#queue.sibling(log.state.queue);
     const missing: number[] = [];
     for (const index of indexes) {
       const child = log.childAt(index);
       try {
-        if (await retryJob(store, keys, child.id, calls)) continue;
+        if (await retryJob(queue, child.id, {})) continue;
       } catch (error) {
         // The operator must say where that child resumes.
         if (!hasCode(error, 'INVALID_ARGUMENT')) throw error;

@@ -29,8 +29,6 @@ import {
   listJobs,
   NAME,
   NOT_SENT,
-  previewRevision,
-  type QueueStore,
   type RetryOptions,
   reportOnSchedules,
   rescheduleJob,
@@ -106,9 +104,10 @@ async function namespacesBelow(
 export function listJobsOfState(asked: Asked): Promise<Jobs> {
   const { request, seen, sources } = asked;
   const [state, hasValues] = [request.choice('state', JOB_STATES), request.flag('hasValues')];
-  return inQueue(asked, async (store, keys) => {
+  return inQueue(asked, async (own) => {
+    const { store, keys } = own;
     const [backlogs, namespace] = [backlogsOf(sources.member), request.prefix('key')];
-    const revision = await previewRevision(store, keys);
+    const { revision } = await own.look();
     // The report fails without the right to read the queue, so it precedes the recorded points.
     const report = await backlogs.look(store, namespace, keys);
     const queue = { ...report, deadlock: await deadlockIn(store, report) };
@@ -125,10 +124,9 @@ export function listJobsOfState(asked: Asked): Promise<Jobs> {
         ? sorted <= DASHBOARD_LIMITS.sortedJobsMax
         : isNewestCursor(page.after));
     const options = { ...page, newestFirst: isNewestFirst };
-    const { jobs, next } = await listJobs(store, keys, state, options, filter);
-    const schedules =
-      queue.schedules === 0 ? [] : await reportOnSchedules(store, keys, queue, { limit: rowsMax });
-    const shown = await withProgress(store, keys, jobs, {});
+    const { jobs, next } = await listJobs(own, state, options, filter);
+    const schedules = queue.schedules === 0 ? [] : await reportOnSchedules(own, queue, rowsMax);
+    const shown = await withProgress(own, jobs);
     const rows = shown.map((job) => rowOf(job, jobExcerptCharacters, hasValues));
     const mayWrite = reader.mayWrite(fullKey(asked, keys.root));
     return { queue, revision, points, schedules, rows, next, mayWrite, isNewestFirst };
@@ -136,14 +134,15 @@ export function listJobsOfState(asked: Asked): Promise<Jobs> {
 }
 
 export function showJob(asked: Asked): Promise<{ job: JobDetail | null }> {
-  return inQueue(asked, async (store, keys) => {
+  return inQueue(asked, async (own) => {
+    const { store, keys } = own;
     const id = asked.request.text('id');
     // A change between these two reads outdates the stamp, and is not applied unseen.
-    const { stamp } = await stampJob(store, keys, id);
-    const job = await inspectJob(store, keys, id, {});
+    const { stamp } = await stampJob(own, id);
+    const job = await inspectJob(own, id);
     if (job === null) return { job };
-    const [shown = job] = await withProgress(store, keys, [job], {});
-    const found = await new Access(store, keys, {}).find(job.id);
+    const [shown = job] = await withProgress(own, [job]);
+    const found = await own.find(job.id);
     const place = found?.record.state === 'done' ? null : found;
     const failedChildren = await failedChildrenOf(store, keys, job, place?.order);
     const isPending = place !== null && job.state !== 'failed';
@@ -153,9 +152,9 @@ export function showJob(asked: Asked): Promise<{ job: JobDetail | null }> {
 }
 
 export function listErrors(asked: Asked): Promise<Failures> {
-  return inQueue(asked, async (store, keys) => {
+  return inQueue(asked, async (own) => {
     const options = { limit: examinedFailuresMax, isByStatus: asked.request.flag('isByStatus') };
-    const { groups, ...coverage } = await groupFailures(store, keys, options);
+    const { groups, ...coverage } = await groupFailures(own, options);
     const rows = groups.slice(0, rowsMax).map(({ id, pattern, jobs, lastFailedAt }) => ({
       ...{ id, jobs, lastMs: lastFailedAt.getTime() },
       pattern: clipped(pattern, jobExcerptCharacters),
@@ -167,9 +166,9 @@ export function listErrors(asked: Asked): Promise<Failures> {
 export function planRetry(asked: Asked): Promise<RetryPreview> {
   const one = asked.request.has('id') && { id: asked.request.text('id') };
   const options = { limit: examinedFailuresMax, filter: filterOf(asked), ...one };
-  return inQueue(asked, async (store, keys) => {
-    const revision = await previewRevision(store, keys);
-    return { revision, ...(await forecastRetry(store, keys, options)) };
+  return inQueue(asked, async (own) => {
+    const { revision } = await own.look();
+    return { revision, ...(await forecastRetry(own, options)) };
   });
 }
 
@@ -196,12 +195,11 @@ const QUEUE_TYPES = [
 ] as const;
 
 function promoteJob(
-  store: QueueStore,
-  keys: Keys,
+  own: Access,
   id: string,
   { sleep }: RetryOptions & { sleep?: string },
 ): Promise<boolean> {
-  return rescheduleJob(store, keys, id, 0, { sleep: sleep ?? null });
+  return rescheduleJob(own, id, 0, sleep ?? null);
 }
 
 export function changeJob(asked: Asked): Promise<Done> {
@@ -212,9 +210,9 @@ export function changeJob(asked: Asked): Promise<Done> {
   const sleep = type === 'promote' &&
     asked.request.has('sleep') && { sleep: nameIn(asked, 'sleep') };
   const options = run === retryJob ? retryOptionsOf(asked, type === 'forceRetry') : { ...sleep };
-  return asPreviewed(asked, async (store, keys) => {
-    if (await run(store, keys, id, options)) return { text };
-    const job = type === 'promote' && !sleep ? await inspectJob(store, keys, id, {}) : null;
+  return asPreviewed(asked, async (own) => {
+    if (await run(own, id, options)) return { text };
+    const job = type === 'promote' && !sleep ? await inspectJob(own, id) : null;
     if (job?.state === 'delayed' && job.after !== undefined)
       throw refused('the job waits for an earlier one with its deduplication key');
     throw outdated(`the job is no longer ${sleep ? 'in that sleep' : needs}`);
@@ -223,12 +221,12 @@ export function changeJob(asked: Asked): Promise<Done> {
 
 function cancelParent(asked: Asked): Promise<Done> {
   const id = nameIn(asked, 'id');
-  return asPreviewed(asked, async (store, keys) => {
-    const { cancelled, children } = await cancelWithChildren(store, keys, id, {});
+  return asPreviewed(asked, async (own) => {
+    const { cancelled, children } = await cancelWithChildren(own, id);
     if (!cancelled && children === 0) throw outdated('the job is no longer pending');
-    const own = cancelled ? JOB_CHANGES.cancel.text : 'The job was not pending.';
+    const ofJob = cancelled ? JOB_CHANGES.cancel.text : 'The job was not pending.';
     return {
-      text: `${own} ${children === 1 ? '1 child is' : `${children} children are`} cancelled.`,
+      text: `${ofJob} ${children === 1 ? '1 child is' : `${children} children are`} cancelled.`,
     };
   });
 }
@@ -236,8 +234,8 @@ function cancelParent(asked: Asked): Promise<Done> {
 function sendToJob(asked: Asked): Promise<Done> {
   const [id, name] = [nameIn(asked, 'id'), nameIn(asked, 'event')];
   const data = asked.request.json('data');
-  return asPreviewed(asked, async (store, keys) => {
-    const { reason } = await sendEvent(store, keys, { id, name, data }, {});
+  return asPreviewed(asked, async (own) => {
+    const { reason } = await sendEvent(own, { id, name, data });
     if (reason === null) return { text: 'The event is sent.' };
     throw refused(`not sent: the job ${NOT_SENT[reason]}`);
   });
@@ -246,9 +244,10 @@ function sendToJob(asked: Asked): Promise<Done> {
 export function changeQueue(asked: Asked): Promise<Done> {
   const type = asked.request.choice('type', QUEUE_TYPES);
   const jobsAre = (count: number): string => (count === 1 ? '1 job is' : `${count} jobs are`);
-  return asPreviewed(asked, async (store, keys) => {
+  return asPreviewed(asked, async (own) => {
+    const { store, keys } = own;
     if (type === 'pause' || type === 'resume') {
-      await setPaused(store, keys, type === 'pause', {});
+      await setPaused(own, type === 'pause');
       return { text: type === 'pause' ? 'The queue is paused.' : 'The queue runs again.' };
     }
     if (type === 'clear') {
@@ -259,7 +258,7 @@ export function changeQueue(asked: Asked): Promise<Done> {
     if (type === 'discardAll')
       return { text: `${jobsAre(await discardAllJobs(chosen, keys, {}))} discarded.` };
     const options = retryOptionsOf(asked, type === 'forceRetryAll');
-    const { retried, skipped, left } = await retryAllJobs(chosen, keys, options);
+    const { retried, skipped, left } = await retryAllJobs(own.through(chosen), options);
     const text = `${jobsAre(retried)} back in the queue.`;
     if (skipped === 0) return { text };
     // Force would also retry the jobs that are left for another reason.
@@ -269,20 +268,18 @@ export function changeQueue(asked: Asked): Promise<Done> {
 }
 
 /** Runs a change on the job with the preview's `stamp`, or on the jobs of its `revision`. */
-function asPreviewed(
-  asked: Asked,
-  change: (store: QueueStore, keys: Keys) => Promise<Done>,
-): Promise<Done> {
+function asPreviewed(asked: Asked, change: (own: Access) => Promise<Done>): Promise<Done> {
   const { request, sources } = asked;
-  return inQueue(asked, async (store, keys) => {
+  return inQueue(asked, async (own) => {
+    const { store, keys } = own;
     await catchUp(sources);
     if (request.has('revision'))
-      return await change(unchangedSince(store, keys, request.count('revision')), keys);
-    if (!request.has('stamp')) return await change(store, keys);
+      return await change(own.through(unchangedSince(store, keys, request.count('revision'))));
+    if (!request.has('stamp')) return await change(own);
     const [id, stamp] = [request.text('id'), request.text('stamp')];
     const advice = '. For a job that keeps changing, use quorate queue';
     const refusal = () => outdated('the job has gone on, got an event or been replaced', advice);
-    return await change(ifStamped(store, keys, { id, stamp, refusal }), keys);
+    return await change(own.through(ifStamped(own, { id, stamp, refusal })));
   });
 }
 
@@ -308,11 +305,11 @@ function fullKey({ request }: Asked, key: string): Uint8Array {
   return concatBytes([request.prefix('key'), utf8Bytes(key)]);
 }
 
-function inQueue<T>(asked: Asked, run: (store: QueueStore, keys: Keys) => Promise<T>): Promise<T> {
+function inQueue<T>(asked: Asked, run: (own: Access) => Promise<T>): Promise<T> {
   const name = asked.request.text('name');
   if (name === '') throw new GrpcError('INVALID_ARGUMENT', 'name must not be empty');
   const keys = new Keys(name);
-  return run(queueStoreOf(partsOf(asked)), keys).catch((error: unknown) => {
+  return run(new Access(queueStoreOf(partsOf(asked)), keys)).catch((error: unknown) => {
     if (isUnconverted(error)) throw refused(explainUnconverted(keys, error).message);
     return explain(error);
   });

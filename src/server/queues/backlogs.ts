@@ -1,4 +1,10 @@
-import { type Keys, type QueueReport, type QueueStore, reportOn } from '../../jobs/index.ts';
+import {
+  Access,
+  type Keys,
+  type QueueReport,
+  type QueueStore,
+  reportOn,
+} from '../../jobs/index.ts';
 
 /*
  * Remembers the recent figures of queues for the dashboard's plots. It has no timer: a scrape of
@@ -43,7 +49,7 @@ export class Backlogs {
 
   /** Reports on a queue, and records its figures if there is room. @throws KvError */
   async look(store: QueueStore, namespace: Uint8Array, keys: Keys): Promise<NamedReport> {
-    const report = await reportOn(store, keys, {});
+    const report = await reportOn(new Access(store, keys));
     const history = this.#historyOf(idOf(namespace, keys));
     const { backlog, running, failed, done } = report;
     history.points = withPoint(history.points, [Date.now(), backlog, running, failed, done]);

@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest';
 import { ClerkCore, usagesOf } from '../../../src/client/internal.ts';
-import { Keys, reportOn } from '../../../src/jobs/index.ts';
+import { Access, Keys, reportOn } from '../../../src/jobs/index.ts';
 import { collectWarnings, withQueue } from '../../../src/jobs/testing/job-scene.ts';
 import { fanOut, type JobRun, queue } from '../../../src/recipes/index.ts';
 import { type Backlog, drawBacklog, KIB } from './draw.ts';
@@ -190,7 +190,7 @@ test('the report shows a run that waits beyond the quota', () =>
     );
     await sleep(12_000);
     await expect(clerk.put('more', '')).rejects.toMatchObject({ code: 'NO_SPACE' });
-    expect(await reportOn(clerk, new Keys('a'), {})).toMatchObject({ waitsForRoom: true });
+    expect(await reportOn(new Access(clerk, new Keys('a')))).toMatchObject({ waitsForRoom: true });
     stop.abort();
     await working;
   }));
@@ -254,14 +254,14 @@ test('a run that waits for room warns, lets others pass, and obeys a cancel and 
     );
     await sleep(8_000);
     expect(warnings()).toMatch(/queue "a" waits for space: .* finish the jobs of queue "b"/);
-    expect(await reportOn(clerk, new Keys('a'), {})).toMatchObject({ waitsForRoom: true });
+    expect(await reportOn(new Access(clerk, new Keys('a')))).toMatchObject({ waitsForRoom: true });
     expect(await jobs.status('plain')).toMatchObject({ state: 'done' });
     expect(await jobs.cancel('3')).toBe(true);
     const stopMs = Date.now();
     stop.abort();
     await working;
     expect(Date.now() - stopMs).toBeLessThan(2_000);
-    expect(await reportOn(clerk, new Keys('a'), {})).toMatchObject({ waitsForRoom: false });
+    expect(await reportOn(new Access(clerk, new Keys('a')))).toMatchObject({ waitsForRoom: false });
     expect(await jobs.inspect('4')).toMatchObject({ state: 'ready', attempts: 0 });
     expect(await queue(clerk, 'b').counts()).toMatchObject({ ready: 2 });
     expect(onError).not.toHaveBeenCalled();
