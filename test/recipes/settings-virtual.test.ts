@@ -3,7 +3,6 @@ import { expect, test } from 'vitest';
 import type { Clerk, WatchEvent } from '../../src/client/index.ts';
 import { onFixedSeeds, seedsOr } from '../../src/io/testing/variables.ts';
 import { Keys } from '../../src/jobs/index.ts';
-import { revisionOf } from '../../src/jobs/records/changes.ts';
 import { collectWarnings, down } from '../../src/jobs/testing/job-scene.ts';
 import {
   type JobFailure,
@@ -50,7 +49,7 @@ async function commitsOf(clerk: Clerk): Promise<WatchEvent[][]> {
   const { revision: last } = await clerk.put('queue/end', '');
   for await (const { events } of await clerk.watch({ prefix: 'queue/' }, { fromRevision: 1 })) {
     for (const event of events) {
-      const revision = revisionOf([event]);
+      const revision = event.type === 'put' ? event.entry.modRevision : event.revision;
       commits.set(revision, [...(commits.get(revision) ?? []), event]);
     }
     if (commits.has(last)) break;

@@ -2,9 +2,8 @@ import { createHash } from 'node:crypto';
 import { holdsKey, refusalByOthers } from '../actions/actions.ts';
 import { noLeftJobs, RetryPlan } from '../actions/retry-plan.ts';
 import { isFailed, type Located, STORED_NAMES_MAX, type StoredFailure } from '../format/index.ts';
-import { type Access, NAMES_IN_MEMORY_MAX, type QueueStore } from '../records/access.ts';
+import { type Access, accepting, NAMES_IN_MEMORY_MAX, type QueueStore } from '../records/access.ts';
 import { readRows } from '../records/timeline.ts';
-import { accepting } from './stores.ts';
 
 /* Answers about many failed jobs at once. */
 

@@ -8,6 +8,7 @@ import {
   type TimelineEntry,
   timelineOf,
 } from '../records/timeline.ts';
+import type { ListedJob } from './listing.ts';
 
 /*
  * The losers of a race go on, so a suspended job names their events and wakes at their times.
@@ -15,12 +16,7 @@ import {
  */
 
 /** The fields of a `ListedJob` that tell of its suspension. */
-export interface Suspension {
-  readonly dueAt: Date | null;
-  readonly waitsFor: readonly string[];
-  readonly retryingStep: string | null;
-  readonly sleep: string | null;
-}
+type Suspension = Pick<ListedJob, 'dueAt' | 'waitsFor' | 'retryingStep' | 'sleep'>;
 
 export function isSuspended({ waitsFor, sleep, retryingStep }: Suspension): boolean {
   return waitsFor.length > 0 || sleep !== null || retryingStep !== null;

@@ -1,8 +1,8 @@
 import { type ChildCounts, countChildren } from '../actions/children.ts';
 import { attemptsOf } from '../format/index.ts';
 import type { Access, QueueStore } from '../records/access.ts';
+import { forwarding } from '../records/access.ts';
 import type { ListedJob } from './listing.ts';
-import { forwarding } from './stores.ts';
 
 /* The command and the dashboard add these facts to a parent. A program's `list` reads less. */
 

@@ -2,10 +2,9 @@ import { createHash } from 'node:crypto';
 import type { Condition } from '../../client/index.ts';
 import { jobCondition, queuePartOf } from '../../client/internal.ts';
 import { idBytes, isFailed, isPending, type Keys, runsOf } from '../format/index.ts';
-import { Access, type QueueStore } from '../records/access.ts';
+import { Access, accepting, forwarding, type QueueStore } from '../records/access.ts';
 import { readRows, timelineOf } from '../records/timeline.ts';
 import { fenceOf } from '../records/writes.ts';
-import { accepting, forwarding } from './stores.ts';
 
 /* An operator reads a preview, and acts later. These stores keep the action to what she saw. */
 

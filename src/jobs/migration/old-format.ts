@@ -33,7 +33,6 @@ export const LANE_SEPARATOR = '\u001f';
 const KEPT_CHARACTERS_MAX = 128 * 1024;
 
 interface OldJob extends JobBody, Pick<StoredJob, 'id' | 'group' | 'deduplication' | 'addedMs'> {
-  readonly v?: number;
   readonly keepMs: number;
   readonly keepHistory?: true;
   readonly given?: readonly string[];

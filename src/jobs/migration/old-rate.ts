@@ -2,6 +2,7 @@ import { JOB_LIMITS, type JobMove, MOVES } from '../../api/index.ts';
 import type { TxnRequest } from '../../client/index.ts';
 import { ifReadable, type QueueSettings, settingsOf } from '../format/index.ts';
 import type { Access } from '../records/access.ts';
+import { limitsOf } from '../records/settings.ts';
 import { movesOn, useReserve } from '../records/writes.ts';
 import { fieldsIn } from './old-format.ts';
 import type { OldRow } from './old-keys.ts';
@@ -54,17 +55,14 @@ export async function firstWriteOf(queue: Access, own: Rate | undefined): Promis
   ]);
   const settings = stored && ifReadable(() => settingsOf(keys, stored));
   const rate = (starts && own) ?? settings?.rate;
-  const concurrency = settings?.globalConcurrency ?? 0;
-  const [rateJobs, ratePerMs] = [rate?.jobs ?? 0, rate?.perMs ?? 0];
-  const isSame =
-    now.concurrency === concurrency && now.rateJobs === rateJobs && now.ratePerMs === ratePerMs;
-  const moves: JobMove[] = [];
-  if (!isSame && (settings ?? rate))
-    moves.push({ type: 'limit', concurrency, rateJobs, ratePerMs });
+  const limits = limitsOf({ ...settings, ...(rate && { rate }) });
+  const fields = ['concurrency', 'rateJobs', 'ratePerMs'] as const;
+  const isSame = fields.every((field) => now[field] === limits[field]);
+  const moves: JobMove[] = !isSame && (settings ?? rate) ? [limits] : [];
   const compares = [{ key: keys.settings, modRevision: stored?.modRevision ?? 0 }];
   if (starts === null || rate === undefined)
     return { compares, success: [useReserve(keys), movesOn(keys, moves)] };
-  const recent = takesIn(starts.value).filter(([ms]) => ms > Date.now() - ratePerMs);
+  const recent = takesIn(starts.value).filter(([ms]) => ms > Date.now() - rate.perMs);
   const count = recent.reduce((sum, [, jobs]) => sum + jobs, 0);
   for (let left = Math.min(count, BOOKED_MAX); left > 0; left--) moves.push(MOVES.book);
   return {

@@ -1,7 +1,5 @@
 import type { CallOptions } from '../../client/index.ts';
-import type { Clock } from '../../io/index.ts';
 import { withinLimit } from '../records/access.ts';
-import { CallOrder } from './call-order.ts';
 import { CHARACTERS_MAX, type RequestWindow, sizeOf } from './request-window.ts';
 
 /** The windows that a request passes on its way to the cluster. */
@@ -16,13 +14,6 @@ export class AddSource {
   #size = 0;
   /** By the shared window. They stay until no add is under way, so that none overtakes. */
   #routes: Map<RequestWindow, Route> | null = null;
-  #callOrder: CallOrder | null = null;
-
-  /** It is not shared, because independent callers with one key would then wait for each other. */
-  callOrder(clock: Clock): CallOrder {
-    this.#callOrder ??= new CallOrder(clock);
-    return this.#callOrder;
-  }
 
   /** Counts an add as under way until `add` ends. */
   async during<T>(characters: number, add: () => Promise<T>): Promise<T> {

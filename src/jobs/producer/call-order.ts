@@ -12,10 +12,6 @@ export class CallOrder {
     this.#clock = clock;
   }
 
-  hasAny(names: readonly string[]): boolean {
-    return names.some((name) => this.#ends.has(name));
-  }
-
   /** An earlier call may have a longer time limit, so the wait for it ends with `calls`. */
   run<T>(names: readonly string[], calls: CallOptions, task: () => Promise<T>): Promise<T> {
     const before = names.flatMap((name) => this.#ends.get(name) ?? []);

@@ -87,15 +87,26 @@ export function withinLimit(calls: CallOptions): () => CallOptions {
   return sharedTimeLimit(calls, systemClock);
 }
 
+/** The same store as a plain object, whose methods a caller may replace. `more` adds options. */
+export function forwarding(store: QueueStore, more = (): CallOptions => ({})): QueueStore {
+  return {
+    range: (span, options) => store.range(span, { ...options, ...more() }),
+    scan: (span, options) => store.scan(span, { ...options, ...more() }),
+    txn: (request, options) => store.txn(request, { ...options, ...more() }),
+    ...(store.accepts && { accepts: store.accepts }),
+  };
+}
+
 /** The store for one call, whose requests share its `timeoutMs`. */
 export function limited(store: QueueStore, { timeoutMs }: CallOptions): QueueStore {
-  if (timeoutMs === undefined) return store;
-  const rest = withinLimit({ timeoutMs });
+  return timeoutMs === undefined ? store : forwarding(store, withinLimit({ timeoutMs }));
+}
+
+/** A store whose lists have only the jobs that both this test and its own accept. */
+export function accepting(store: QueueStore, test: Required<QueueStore>['accepts']): QueueStore {
   return {
-    range: (span, options) => store.range(span, { ...options, ...rest() }),
-    scan: (span, options) => store.scan(span, { ...options, ...rest() }),
-    txn: (request, options) => store.txn(request, { ...options, ...rest() }),
-    ...(store.accepts && { accepts: store.accepts }),
+    ...forwarding(store),
+    accepts: async (place) => (await store.accepts?.(place)) !== false && (await test(place)),
   };
 }
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { Located } from '../format/index.ts';
-import { generationOf, storedDepthBelow } from './depth.ts';
+import { storedDepthBelow } from './depth.ts';
 
 const ORDER = '0000000000000007-0123456789abcde-00000001-0001';
 function childAt(suffix: string, depth?: number): Located {
@@ -10,6 +10,5 @@ function childAt(suffix: string, depth?: number): Located {
 test('a child stores its depth only beyond its order, and an older one counts by its order', () => {
   const deep = childAt('-z', 90);
   const children = [childAt('-1'), childAt('-y'), childAt('-z'), deep];
-  expect(children.map(generationOf)).toEqual([1, 34, 35, 90]);
   expect(children.map(storedDepthBelow)).toEqual([undefined, undefined, 36, 91]);
 });

@@ -37,17 +37,12 @@ export function depthOf(key: string): number {
   return key.at(-2) === '-' ? Number.parseInt(key.slice(-1), 36) || 0 : 0;
 }
 
-/** The depth of a job, which for children goes on beyond `DEPTH_MAX`. */
-export function generationOf({ order, job }: Located): number {
-  return job.parent?.depth ?? depthOf(order);
-}
-
 /**
  * The field `parent.depth` for a child of this job; undefined while the child's order shows it.
  * @throws KvError INVALID_ARGUMENT for a child that would be too deep.
  */
-export function storedDepthBelow(parent: Located): number | undefined {
-  const depth = generationOf(parent) + 1;
+export function storedDepthBelow({ order, job }: Located): number | undefined {
+  const depth = (job.parent?.depth ?? depthOf(order)) + 1;
   if (depth > QUEUE_LIMITS.childDepthMax) {
     const said = `child jobs may be nested at most ${grouped(QUEUE_LIMITS.childDepthMax)} deep`;
     const why = "Without the option queue, child and fanOut add to their parent's queue";

@@ -1,4 +1,4 @@
-import { KvError } from '../../api/index.ts';
+import { KvError, type LimitQueue } from '../../api/index.ts';
 import type { Condition, Entry, Step } from '../../client/index.ts';
 import {
   encode,
@@ -34,10 +34,7 @@ export type SettingsChanges = {
 };
 
 /** A producer's choice. Undefined leaves an option to the queue. */
-export interface Kept {
-  readonly keepMs?: number | undefined;
-  readonly keepHistory?: boolean | undefined;
-}
+export type Kept = Pick<StoredJob, 'keepMs' | 'keepHistory'>;
 
 /** An unreadable key counts as empty, so that it prevents no cancel. `work` reports it. */
 export async function readSettings(queue: Access): Promise<QueueSettings> {
@@ -68,21 +65,18 @@ export function settingsWrite(
     else if (changes[name] !== undefined) settings[name] = changes[name];
   }
   if (JSON.stringify(settings) === JSON.stringify(old)) return null;
-  const { globalConcurrency = 0, rate }: QueueSettings = settings;
   return {
     compares: [{ key: keys.settings, modRevision: entry?.modRevision ?? 0 }],
     success: [
       { put: keys.settings, value: encode({ settings }) },
-      movesOn(keys, [
-        {
-          type: 'limit',
-          concurrency: globalConcurrency,
-          rateJobs: rate?.jobs ?? 0,
-          ratePerMs: rate?.perMs ?? 0,
-        },
-      ]),
+      movesOn(keys, [limitsOf(settings)]),
     ],
   };
+}
+
+/** The move that gives the state machine the limits among these settings. */
+export function limitsOf({ globalConcurrency: concurrency = 0, rate }: QueueSettings): LimitQueue {
+  return { type: 'limit', concurrency, rateJobs: rate?.jobs ?? 0, ratePerMs: rate?.perMs ?? 0 };
 }
 
 /** The choice of a job's producer. */
@@ -92,7 +86,7 @@ export function keptOf({ keepMs, keepHistory }: StoredJob): Kept {
 
 /** The producer's choice wins, so that one `add` can keep its data out of the history. */
 export function keepsHistory(job: StoredJob, settings: QueueSettings): boolean {
-  return (keptOf(job).keepHistory ?? settings.keepHistory) === true;
+  return (job.keepHistory ?? settings.keepHistory) === true;
 }
 
 /** The longer of the producer's and the queue's `keepMs`. Null if neither has one. */

@@ -10,7 +10,6 @@ import { jobCondition, queueResultOf, queueStep } from '../../client/internal.ts
 import { utf8Bytes } from '../../lib/index.ts';
 import {
   bodyOf,
-  encode,
   type JobBody,
   type Keys,
   type Located,
@@ -40,9 +39,9 @@ export function movesOn({ rootBytes: root }: Keys, moves: readonly JobMove[]): S
   return queueStep({ type: 'jobs', root, moves });
 }
 
-/** The results of the moves in one step of a transaction. */
-export function resultsOf({ results }: TxnOutcome, at = 0): readonly JobMoveResult[] {
-  return queueResultOf('jobs', results[at]).results;
+/** The results of the moves in the first step of a transaction. */
+export function resultsOf({ results }: TxnOutcome): readonly JobMoveResult[] {
+  return queueResultOf('jobs', results[0]).results;
 }
 
 /** True while the job has not moved. Each write for a job has this condition. */
@@ -127,12 +126,6 @@ export function withoutWaits<Job extends StoredJob>(job: Job): Job {
 /** The key of the mark that a job's suspension has left. See worker/recent-suspensions.ts. */
 export function markOfSuspension(keys: Keys, { id, suspendedBy }: StoredJob): string | null {
   return suspendedBy === undefined ? null : `${keys.suspended}${suspendedBy}/${id}`;
-}
-
-/** The step that writes that mark, if there is one. */
-export function markSuspension(keys: Keys, job: StoredJob): Step[] {
-  const put = markOfSuspension(keys, job);
-  return put === null ? [] : [{ put, value: encode({ suspendedMs: Date.now() }) }];
 }
 
 /** The step that deletes that mark, if there is one. */

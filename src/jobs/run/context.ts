@@ -1,10 +1,4 @@
-import type {
-  Condition,
-  Transaction,
-  TxnOutcome,
-  TxnRequest,
-  ValueAs,
-} from '../../client/index.ts';
+import type { Transaction, TxnOutcome, TxnRequest, ValueAs } from '../../client/index.ts';
 import { traitsOf, unfenced } from '../../client/internal.ts';
 import {
   type Jsonified,
@@ -12,11 +6,11 @@ import {
   whenThereIsRoom,
   withoutTimeout,
 } from '../../work/index.ts';
-import type { Keys, QueueSettings, StoredJob } from '../format/index.ts';
+import type { Keys } from '../format/index.ts';
 import { converting } from '../migration/index.ts';
 import type { JobOptions } from '../producer/options.ts';
 import { Access } from '../records/access.ts';
-import { useReserve } from '../records/writes.ts';
+import type { WorkerSettings } from './worker-settings.ts';
 
 /** A job as its handler sees it. */
 export interface Job<Data = unknown> {
@@ -322,22 +316,11 @@ export interface WorkOptions<Data = unknown, Result = unknown, J = Job<Data>> {
   readonly leaseTtlMs?: number;
 }
 
-/** See `WorkerSettings`. */
-export interface Settings {
-  readonly present: QueueSettings;
-  /** Holds while the store has `present`. */
-  readonly unchanged: Condition & { readonly modRevision: number };
-  refresh(): Promise<void>;
-  keepsHistory(job: StoredJob): boolean;
-  /** The time for which the id of this job stays taken after its completion. */
-  keepMsOf(job: StoredJob): number | Promise<number>;
-}
-
 /** A worker during the life of one lease. */
 export interface WorkerContext extends RecipeContext {
   readonly keys: Keys;
   readonly handler: JobHandler;
-  readonly settings: Settings;
+  readonly settings: WorkerSettings;
   /** The names that the handler knows. Absent if it takes all jobs. */
   readonly names?: ReadonlySet<string>;
   /** `globalConcurrency` and `rate` follow the queue's settings, and are never null. */
@@ -363,12 +346,6 @@ export function accessOf(
 ): Access {
   const { clerk, keys } = context;
   return new Access(converting(clerk, keys), keys, withoutTimeout(signal));
-}
-
-/** Writes also in a full store. False if a condition fails. */
-export async function reserveWrite(context: WorkerContext, request: TxnRequest): Promise<boolean> {
-  const success = [...(request.success ?? []), useReserve(context.keys)];
-  return (await write(context, { ...request, success })).succeeded;
 }
 
 /** Writes through an outage, a full store or the expiry of an idle session. */

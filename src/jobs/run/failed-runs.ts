@@ -4,6 +4,7 @@ import { hasCode, isStoreSilent, warn } from '../../work/index.ts';
 import {
   bodyOf,
   dataOf,
+  encode,
   endOf,
   failedStatus,
   fanOutOf,
@@ -29,7 +30,7 @@ import {
   ending,
   fenced,
   type Move,
-  markSuspension,
+  markOfSuspension,
   requeue,
   unmark,
 } from '../records/writes.ts';
@@ -96,9 +97,10 @@ export interface Ended extends Located {
 export function putBack(ended: Ended, job: StoredJob, how: Partial<RequeueJob> = {}): Move {
   const { keys, record, stoppingMs: lingerMs = 0, isUnused = false } = ended;
   const before = locate(keys, record).job;
-  const marks = before.suspendedBy === job.suspendedBy ? [] : unmark(keys, before);
-  const move = requeue({ ...ended, job }, { lingerMs, isUnused, ...how });
-  return fenced(ended, move, [...marks, ...markSuspension(keys, job)]);
+  const steps = before.suspendedBy === job.suspendedBy ? [] : unmark(keys, before);
+  const put = markOfSuspension(keys, job);
+  if (put !== null) steps.push({ put, value: encode({ suspendedMs: Date.now() }) });
+  return fenced(ended, requeue({ ...ended, job }, { lingerMs, isUnused, ...how }), steps);
 }
 
 /** Delays a job, or makes it ready if an event has just arrived. Null if the job has moved on. */

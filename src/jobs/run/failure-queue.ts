@@ -130,9 +130,7 @@ function cleanUpFor(
 async function demandRight(context: WorkerContext, target: Keys): Promise<void> {
   try {
     await openQueue(context, target, withoutTimeout(context.signal));
-    await write(context, {
-      success: [useReserve(target)],
-    });
+    await write(context, { success: [useReserve(target)] });
   } catch (cause) {
     if (!hasCode(cause, 'PERMISSION_DENIED')) throw cause;
     const said = `the worker's user may not add jobs to ${nameOf(target)}`;

@@ -1,10 +1,9 @@
 import { KvError } from '../../api/index.ts';
 import { noEffect } from '../../client/internal.ts';
 import { unknownOptions } from '../../options/index.ts';
-import { checkOptions } from '../../work/index.ts';
 import { checkBackoff } from '../producer/options.ts';
-import type { ChildOptions, StepOptions, WorkOptions } from './context.ts';
-import { ADD_RULES, CHILD_RULES, QUEUE_RULES, STEP_RULES, WORK_RULES } from './rules.ts';
+import type { WorkOptions } from './context.ts';
+import { ADD_RULES, QUEUE_RULES, WORK_RULES } from './rules.ts';
 
 /* Tells the user of options that stand in the wrong place, or that another option switches off. */
 
@@ -40,14 +39,4 @@ export function checkWorkOptions(what: string, options: WorkOptions): void {
   if (limit === undefined || !options.prefetch) return;
   const said = `prefetch has no effect beside ${limit}, which must count each job at its start`;
   throw noEffect(what, said, 'remove prefetch');
-}
-
-export function checkChildOptions(what: string, own: ChildOptions): void {
-  checkOptions(what, own, CHILD_RULES);
-  checkBackoff(what, own);
-}
-
-export function checkStepOptions(what: string, own: StepOptions): void {
-  checkOptions(what, own, STEP_RULES);
-  checkBackoff(what, own);
 }

@@ -9,7 +9,7 @@ import {
   type SettingsChanges,
   settingsWrite,
 } from '../records/settings.ts';
-import { accessOf, type Settings, type WorkerContext, write } from './context.ts';
+import { accessOf, type WorkerContext, write } from './context.ts';
 
 /*
  * A worker watches its queue's settings. A watch can lag, so each take and each final failure also
@@ -36,7 +36,7 @@ interface Listener {
 type Context = Pick<WorkerContext, 'clerk' | 'clock' | 'keys' | 'signal'>;
 
 /** The settings as one worker knows them. */
-export class WorkerSettings implements Settings {
+export class WorkerSettings {
   present: QueueSettings = {};
   readonly #context: Context;
   readonly #own: OwnSettings;
@@ -53,6 +53,7 @@ export class WorkerSettings implements Settings {
     this.#listener = listener;
   }
 
+  /** Holds while the store has `present`. */
   get unchanged(): Condition & { readonly modRevision: number } {
     return { key: this.#context.keys.settings, modRevision: this.#modRevision };
   }
@@ -98,6 +99,7 @@ export class WorkerSettings implements Settings {
     return keepsHistory(job, this.present);
   }
 
+  /** The time for which the id of this job stays taken after its completion. */
   keepMsOf(job: StoredJob): number | Promise<number> {
     const chosenMs = chosenKeepMs(job, this.present);
     if (chosenMs !== null || job.keepMs !== GIVEN_ID_KEEP) return chosenMs ?? QUEUE_LIMITS.keepMs;

@@ -1,13 +1,13 @@
 import { refuseOptions } from '../../client/internal.ts';
 import { checkOptions } from '../../work/index.ts';
 import { runsOf } from '../format/index.ts';
+import { checkBackoff, checkTogether } from '../producer/options.ts';
 import { nameOfQueue, QUEUE } from '../records/queue-object.ts';
 import type { ChildOptions } from '../run/context.ts';
-import { checkChildOptions, checkStepOptions, refuseGone } from '../run/ignored-options.ts';
-import { RACE_RULES, WAIT_RULES } from '../run/rules.ts';
+import { refuseGone } from '../run/ignored-options.ts';
+import { CHILD_RULES, FAN_OUT_RULES, RACE_RULES, STEP_RULES, WAIT_RULES } from '../run/rules.ts';
 import type { Kind } from './call-names.ts';
 import type { Call, CheckpointStore } from './checkpoint-store.ts';
-import { checkFanOutOptions } from './fan-out.ts';
 
 interface Given {
   readonly store: CheckpointStore;
@@ -18,17 +18,21 @@ interface Given {
   readonly options: unknown;
 }
 
-const CHECKS: Record<Kind, (what: string, options: object) => void> = {
-  step: checkStepOptions,
-  child: checkChildOptions,
-  fanOut: checkFanOutOptions,
-  waitFor: (what, options) => {
-    refuseGone(what, options);
-    checkOptions(what, options, WAIT_RULES);
-  },
-  race: (what, options) => checkOptions(what, options, RACE_RULES),
-  sleep: (what, options) => refuseOptions(what, [options]),
+const RULES = {
+  step: STEP_RULES,
+  child: CHILD_RULES,
+  fanOut: FAN_OUT_RULES,
+  waitFor: WAIT_RULES,
+  race: RACE_RULES,
 };
+
+function checkCall(kind: Kind, what: string, options: object): void {
+  if (kind === 'sleep') return refuseOptions(what, [options]);
+  if (kind === 'waitFor') refuseGone(what, options);
+  checkOptions(what, options, RULES[kind]);
+  if (kind === 'fanOut') checkTogether(what, options);
+  checkBackoff(what, options);
+}
 
 /**
  * Checks the options of a call, unless an earlier run has stored it. A refusal could not prevent
@@ -41,7 +45,8 @@ export function checkUnlessStored(
   { store, kind, name, what, key, options }: Given,
 ): <T>(work: () => T) => () => T {
   const check = (): void => {
-    if (!store.hasCall(key, name)) CHECKS[kind](`${context.keys.what}: ${what}`, options as object);
+    if (!store.hasCall(key, name))
+      checkCall(kind, `${context.keys.what}: ${what}`, options as object);
   };
   const needsRows = !store.isLoaded && runsOf(taken.job) > 0;
   if (!needsRows) check();

@@ -1,3 +1,4 @@
+import { orderedGroupOf } from '../format/index.ts';
 import type { ChildOptions } from '../run/context.ts';
 import { warnOfStall } from '../run/stall-monitor.ts';
 import type { Call } from './checkpoint-store.ts';
@@ -8,8 +9,8 @@ import type { Group } from './deadlock-search.ts';
 /** A job that waits keeps an ordered group busy, but no other one. */
 export function busyGroupsOf({ context, taken: { job } }: Call): Group[] {
   const above = job.parent?.groups ?? [];
-  const isPlain = job.group !== null && job.groupConcurrency === undefined;
-  return isPlain ? [...above, [context.keys.name, job.group]] : [...above];
+  const own = orderedGroupOf(job);
+  return own === null ? [...above] : [...above, [context.keys.name, own]];
 }
 
 /** The queue and group in which a child keeps a strict order, as JSON; null for none. */

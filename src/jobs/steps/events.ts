@@ -1,7 +1,6 @@
 import { untilChange } from '../../client/internal.ts';
 import { encode, STORED_NAMES_MAX, type StoredEvent, storedEventOf } from '../format/index.ts';
 import type { Access } from '../records/access.ts';
-import { keysLeftBy, revisionOf } from '../records/changes.ts';
 import { useReserve } from '../records/writes.ts';
 import { accessOf } from '../run/context.ts';
 import type { Call, CheckpointStore } from './checkpoint-store.ts';
@@ -110,8 +109,11 @@ export class Events {
     this.#isFollowing = true;
     await untilChange(this.#call.context.clerk, watched, (events) => {
       if (events.length === 0) return false;
-      for (const key of keysLeftBy(events)) this.#present.add(key.slice(prefix.length));
-      this.#presentRevision = Math.max(this.#presentRevision, revisionOf(events));
+      for (const event of events) {
+        if (event.type === 'put') this.#present.add(event.entry.key.slice(prefix.length));
+        const revision = event.type === 'put' ? event.entry.modRevision : event.revision;
+        this.#presentRevision = Math.max(this.#presentRevision, revision);
+      }
       onEvents();
       return false;
     });

@@ -1,6 +1,6 @@
 import { KvError } from '../../api/index.ts';
 import { untilChange } from '../../client/internal.ts';
-import { check, checkOptions, grouped, hasCode, warn } from '../../work/index.ts';
+import { check, grouped, hasCode, warn } from '../../work/index.ts';
 import { retryJob } from '../actions/actions.ts';
 import {
   encode,
@@ -14,7 +14,6 @@ import {
   runsOf,
   type StoredOutcome,
 } from '../format/index.ts';
-import { checkBackoff, checkTogether } from '../producer/options.ts';
 import { randomName } from '../producer/producer.ts';
 import type { Access } from '../records/access.ts';
 import { bytesOfJob, ROW_BYTES } from '../records/depth.ts';
@@ -24,7 +23,7 @@ import { StepError } from '../records/step-error.ts';
 import { SHARED_CHARACTERS_MAX, SHARED_JOBS_MAX } from '../records/writes.ts';
 import { accessOf } from '../run/context.ts';
 import type { FanOutOptions, FanOutResult } from '../run/fan-out.ts';
-import { FAN_OUT_RULES, ITEMS } from '../run/rules.ts';
+import { ITEMS } from '../run/rules.ts';
 import type { Admission } from './admission.ts';
 import type { Call } from './checkpoint-store.ts';
 import { endOf, nextReadMs, type ParentsCall, parentOf, statusOfChild, storeEnd } from './child.ts';
@@ -65,13 +64,6 @@ interface FanOutCall extends ParentsCall {
   readonly begin: () => Promise<void>;
   /** Without `ends`, the handler goes on after this wait. */
   readonly wait: (dueMs: number, ends?: AwaitedEnds) => Promise<void>;
-}
-
-/** @throws KvError INVALID_ARGUMENT */
-export function checkFanOutOptions(what: string, options: FanOutOptions): void {
-  checkOptions(what, options, FAN_OUT_RULES);
-  checkTogether(what, options);
-  checkBackoff(what, options);
 }
 
 /** Returns a copy of the list. @throws KvError for wrong arguments. */

@@ -6,7 +6,7 @@ import type { BranchEnd, Lack, OpenRace } from './decisions.ts';
 import type { RaceKind } from './promise-wrapper.ts';
 import { DECIDE_AGAIN, toForce, withCheck } from './replay-check.ts';
 import type { Parts } from './runner-parts.ts';
-import { TimerWins } from './timer-wins.ts';
+import { type Failure, TimerWins } from './timer-wins.ts';
 
 /*
  * Keeps the winner of each `Promise.race` and `Promise.any` in a handler. The order of outcomes is
@@ -45,14 +45,12 @@ interface Race extends OpenRace {
   readonly isNamed: boolean;
 }
 
-type Failure = { readonly error: unknown };
-
 interface Held {
   readonly end: BranchEnd & { readonly race: Race };
   /** Lets the branch end. Null once the run has gone on in doubt. */
   pass: (() => void) | null;
   /** Set for an error that is no step's. */
-  readonly failure: Failure | null;
+  readonly failure: Failure;
   /** Its race has ended without any call, so it decides nothing. */
   readonly isForeign?: true;
   /** Null before the first look. */
@@ -254,7 +252,7 @@ export class RaceGuard {
     this.#foreign.clear();
   }
 
-  #noteEnd(race: Race, index: number, failure: Failure | null, pass: () => void): void {
+  #noteEnd(race: Race, index: number, failure: Failure, pass: () => void): void {
     const parts = this.#owner.parts();
     if (race.isOver || this.#isClosed) return pass();
     const { deliveries = 0, last = null, isDelivering = false } = parts?.store.order ?? {};

@@ -189,8 +189,11 @@ export class StepRunner {
   /** See `JobRun.step`. */
   step(name: string, work: OpenStep['work'], options: StepOptions = {}): Promise<unknown> {
     return this.#serve('step', name, options, (request) => {
-      this.#checkWork(request, work);
-      return () => this.#step(request, this.#open(request, { work, options }));
+      check(`${this.#keys.what}: ${request.what}`, work, FUNCTION);
+      this.#txRules.noteStep(request.what);
+      const checkUse = (tx: HandlerTx): void => this.#txRules.checkUse(tx);
+      const called = { ...request, work, options, checkUse, call: this.#call };
+      return () => this.#step(request, openStep(called));
     });
   }
 
@@ -377,16 +380,6 @@ export class StepRunner {
     if (outer !== null) outer.hasInner = true;
     const place = { isNested: outer !== null, followsReturn: admission.hasReturned };
     return { ...parts, name, what, key, ...around, ...place };
-  }
-
-  #checkWork({ what }: Request, work: unknown): void {
-    check(`${this.#keys.what}: ${what}`, work, FUNCTION);
-    this.#txRules.noteStep(what);
-  }
-
-  #open(request: Request, given: Pick<OpenStep, 'work' | 'options'>): OpenStep {
-    const checkUse = (tx: HandlerTx): void => this.#txRules.checkUse(tx);
-    return openStep({ ...request, ...given, checkUse, call: this.#call });
   }
 
   async #step(request: Request, step: OpenStep): Promise<Outcome> {

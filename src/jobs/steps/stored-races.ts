@@ -6,6 +6,7 @@ import { byArrival } from './events.ts';
 import type { Outcome, StartedRace } from './race-branches.ts';
 import type { RaceGuard } from './race-guard.ts';
 import { DECIDE_AGAIN, isWaived, toForce, withCheck } from './replay-check.ts';
+import type { Parts } from './runner-parts.ts';
 import type { SeenFailures } from './seen-failures.ts';
 import type { Waits } from './waits.ts';
 
@@ -49,13 +50,6 @@ function firstSuccessOf(ends: readonly Promise<End>[], first: First): Promise<En
   return first(ends.map((end) => end.then(passed)));
 }
 
-interface RaceParts {
-  readonly store: CheckpointStore;
-  readonly failures: SeenFailures;
-  readonly waits: Waits;
-  readonly guard: RaceGuard;
-}
-
 /** The races in one call of a handler. */
 export class Races {
   readonly #call: Call;
@@ -68,7 +62,10 @@ export class Races {
   /** The last write of each race. An outer step's earlier attempt may still run the same race. */
   readonly #writes = new Map<string, Promise<void>>();
 
-  constructor(call: Call, { store, failures, waits, guard }: RaceParts) {
+  constructor(
+    call: Call,
+    { store, failures, waits, guard }: Pick<Parts, 'store' | 'failures' | 'waits' | 'guard'>,
+  ) {
     this.#guard = guard;
     this.#waits = waits;
     this.#call = call;

@@ -16,7 +16,7 @@ const QUICK_MS = 250;
 /** A job stores so many wins, because a library may race in a loop. */
 const WINS_MAX = 100;
 
-type Failure = { readonly error: unknown } | null;
+export type Failure = { readonly error: unknown } | null;
 
 interface Win {
   readonly row: Omit<StoredTimerWin, 'next'>;

@@ -4,8 +4,15 @@ import { sleepOrThrow } from '../../io/index.ts';
 import type { StoredJob } from '../format/index.ts';
 import { type Access, lengthsOf, PARALLEL_READS } from '../records/access.ts';
 import { LOOK_PAUSE } from '../records/changes.ts';
-import { fenced, markOfSuspension, requeue, tidy, withoutWaits } from '../records/writes.ts';
-import { accessOf, reserveWrite, type WorkerContext, write } from '../run/context.ts';
+import {
+  fenced,
+  markOfSuspension,
+  requeue,
+  tidy,
+  useReserve,
+  withoutWaits,
+} from '../records/writes.ts';
+import { accessOf, type WorkerContext, write } from '../run/context.ts';
 import { RESUMED_IDLE_MS } from '../steps/waits.ts';
 import type { Assignment } from './roles.ts';
 
@@ -45,9 +52,8 @@ export class RecentSuspensions {
     const { clock, keys, worker } = this.#context;
     for (const minute of this.#minutes) {
       if (clock.nowMs() < (minute + 1) * MINUTE_MS + RESUMED_IDLE_MS.max) return;
-      await reserveWrite(this.#context, {
-        success: [tidy(`${keys.suspended}${worker}/${minute}/`)],
-      });
+      const marks = tidy(`${keys.suspended}${worker}/${minute}/`);
+      await write(this.#context, { success: [marks, useReserve(keys)] });
       this.#minutes.delete(minute);
     }
   }
@@ -82,7 +88,7 @@ async function recheckAll(context: WorkerContext, queue: Access, worker: string)
     const place = await queue.find(key.slice(keys.suspended.length).split('/').slice(2).join('/'));
     const success = [{ delete: key }];
     if (place?.record.state !== 'delayed' || markOfSuspension(keys, place.job) !== key)
-      return void (await reserveWrite(context, { success }));
+      return void (await write(context, { success: [...success, useReserve(keys)] }));
     const rechecks = (place.job.rechecks ?? 0) + 1;
     const job = { ...withoutWaits(place.job), dueMs: Date.now(), rechecks };
     await write(context, fenced(place, requeue({ ...place, job }), success));
