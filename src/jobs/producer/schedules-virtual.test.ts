@@ -1,5 +1,6 @@
 import { setTimeout as wait } from 'node:timers/promises';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
+import { KvError } from '../../api/index.ts';
 import { slow } from '../../io/testing/tiers.ts';
 import type { JobHandler } from '../../recipes/index.ts';
 import { clearJobs } from '../actions/clear.ts';
@@ -80,6 +81,21 @@ slow('clear empties a running queue, and leaves running jobs and other names', (
     expect(entries.filter(({ key }) => !/cancelled|worker|running/.test(key))).toEqual([]);
   }),
 );
+
+test('a worker ends with the error of a refused watch of its schedules', () =>
+  withQueue(async ({ clerk, jobs }) => {
+    const watch = clerk.watch.bind(clerk);
+    const refusal = new KvError('PERMISSION_DENIED', 'no watch of schedules');
+    let refusals = 0;
+    vi.spyOn(clerk, 'watch').mockImplementation((span, options) =>
+      Object(span).from === new Keys('q').dueSchedules && ++refusals < 100
+        ? Promise.reject(refusal)
+        : watch(span, options),
+    );
+    const working = jobs.work(() => 'done', { signal: AbortSignal.timeout(5_000) });
+    await expect(working).rejects.toThrow('no watch of schedules');
+    expect(refusals).toBe(1);
+  }));
 
 test('a clear of done jobs counts them all, also behind a job that ends meanwhile', () =>
   withQueue(async ({ clerk, jobs, work }) => {

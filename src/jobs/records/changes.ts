@@ -1,4 +1,3 @@
-import { eitherOf } from '../../client/internal.ts';
 import { type Clock, onAbort } from '../../io/index.ts';
 import { firstOf } from '../../lib/index.ts';
 
@@ -18,20 +17,4 @@ export async function waitAtMost(
   if (signal?.aborted !== true) await firstOf([task, promise]);
   timer?.cancel();
   forget();
-}
-
-/** Runs a wait that `cut` may end early. @throws as the wait does if `signal` aborts. */
-export async function unlessCut(
-  signal: AbortSignal,
-  cut: AbortSignal,
-  wait: (either: AbortSignal) => Promise<void>,
-): Promise<void> {
-  const either = eitherOf(signal, cut);
-  try {
-    await wait(either.signal);
-  } catch (error) {
-    if (signal.aborted || !cut.aborted) throw error;
-  } finally {
-    either.release();
-  }
 }

@@ -1,5 +1,5 @@
 import type { Entry, Transaction } from '../../client/index.ts';
-import { traitsOf, untilChange } from '../../client/internal.ts';
+import { eitherOf, traitsOf, untilChange } from '../../client/internal.ts';
 import { sleepUntil } from '../../io/index.ts';
 import { firstOf } from '../../lib/index.ts';
 import { hasCode, latestDue, warn, whenThereIsRoom, withoutTimeout } from '../../work/index.ts';
@@ -9,7 +9,6 @@ import type { JobOptions } from '../producer/options.ts';
 import { Producer } from '../producer/producer.ts';
 import { dueKeyOf, readSchedule, timesOf, writeSchedule } from '../producer/schedules.ts';
 import { PARALLEL_READS } from '../records/access.ts';
-import { unlessCut } from '../records/changes.ts';
 import { accessOf, type WorkerContext } from '../run/context.ts';
 import { type Assignment, delayMsOf } from './roles.ts';
 
@@ -99,11 +98,15 @@ async function followDueKeys(
     const [next] = first;
     const ended = new AbortController();
     const span = { from: prefix, to: next?.key ?? afterFolder(prefix) };
-    await unlessCut(signal, ended.signal, (either) =>
-      firstOf([
-        untilChange(clerk, { span, after, signal: either }, () => true),
-        ...(next === undefined ? [] : [sleepUntil(clock, timeOf(next), either)]),
-      ]).finally(() => ended.abort()),
-    );
+    const either = eitherOf(signal, ended.signal);
+    try {
+      await firstOf([
+        untilChange(clerk, { span, after, signal: either.signal }, () => true),
+        ...(next === undefined ? [] : [sleepUntil(clock, timeOf(next), either.signal)]),
+      ]);
+    } finally {
+      ended.abort();
+      either.release();
+    }
   }
 }
