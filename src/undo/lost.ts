@@ -13,7 +13,7 @@ import {
   rootOfOwnerKey,
   singleKey,
 } from '../api/index.ts';
-import { parseKey, recipeOf } from '../jobs/format/index.ts';
+import { fanOutOrder, parseKey, recipeOf } from '../jobs/format/index.ts';
 import { bytesKey, compareBytes, utf8Bytes } from '../lib/index.ts';
 import { ExpiringKeys } from './expiring.ts';
 import { UNDO_LIMITS } from './limits.ts';
@@ -117,8 +117,8 @@ interface LostOfQueue extends Lost {
 
 /** The history of one queue. */
 class QueueHistory {
-  /** The last values of its owner key, at each chosen deletion. */
-  readonly owners: Uint8Array[] = [];
+  /** The values of its owner key at the chosen deletions. An undo can bring a value back. */
+  readonly owners = new Map<string, Uint8Array>();
   readonly lost = new Map<string, LostOfQueue>();
   /** The revision of its last put. */
   usedAt = 0;
@@ -202,7 +202,7 @@ class LossReader {
     const { root, kind, rest } = recipe;
     const history = this.#historyOf(root);
     if (rootOfOwnerKey(was.key) !== null) {
-      if (isChosen) history.owners.push(new Uint8Array(was.value));
+      if (isChosen) history.owners.set(bytesKey(was.value), new Uint8Array(was.value));
       return;
     }
     // Only the status of a done job of 0.9.0 has a lease that stands for no worker.
@@ -224,7 +224,7 @@ class LossReader {
       for (const each of lost) if (each.revision >= usedAt) this.#restore(each);
     } else if (jobs.length > 0) this.#losses.unsafe.push(root);
     const queues: LostQueue[] = [];
-    for (const owner of owners) {
+    for (const owner of owners.values()) {
       const queue = await lostQueue(this.#search.store, rootBytes, owner);
       if (queue !== null) queues.push(queue);
     }
@@ -253,8 +253,10 @@ class LossReader {
       const keys = await keysOfJobs(this.#search.store, queue, ids);
       for (const [id, own] of page) {
         const key = keys.get(bytesKey(utf8Bytes(id)));
+        if (key === undefined) continue;
+        const stems = [key, fanOutOrder(key)].map((order) => `${id}/${order}`);
         for (const step of own)
-          if (key !== undefined && step.rest.startsWith(`${id}/${key}`)) this.#restore(step);
+          if (stems.some((stem) => step.rest.startsWith(stem))) this.#restore(step);
       }
     }
   }

@@ -54,6 +54,30 @@ test.each([
   },
 );
 
+test.each(['', 'control/', 'control/queue', 'id/%journal'])(
+  'a group keeps its order beside adds during the undo of the deletion of queue/pay/%s',
+  async (part) => {
+    const { clerk, quorate } = await openCluster();
+    const jobs = queue(clerk, 'pay');
+    const add = async (ids: string): Promise<void> => {
+      for (const id of ids) await jobs.add(null, { id, group: 'g' });
+    };
+    await add('1234');
+    const { revision } = await clerk.put('k', '');
+    await pay(clerk, 1, (id) => id === '2');
+    await add('5');
+    await clerk.delete({ prefix: `queue/pay/${part}` });
+    await add('a');
+    const line = `undo queue/ --prefix --rev ${revision} --delete-new --yes`;
+    const [undo] = await Promise.all([quorate(line), add('bcd')]);
+    expect(undo).toMatchObject({ code: 0, err: '' });
+    await add('z');
+    await pay(clerk, 4, (id) => id === 'z');
+    const paid = (await clerk.get('paid/g')) ?? '';
+    expect([paid.replace(/\D/g, ''), paid.replace(/\d/g, '')]).toEqual(['12345', 'abcdz']);
+  },
+);
+
 test('an undo names a job whose id was used again, and brings back the others', async () => {
   const { clerk, quorate } = await openCluster();
   const jobs = queue(clerk, 'pay');

@@ -28,7 +28,8 @@ type Folder = (typeof FOLDERS)[number];
 /** The start of the values in the folders that the present release writes. */
 const VALUES: Readonly<Partial<Record<Folder, RegExp>>> = {
   cancelled: /^\{"v":\d+,"cancelledFrom":/,
-  checkpoint: /^\{"v":\d+,"atMs":/,
+  // The fields of these rows have no fixed order.
+  checkpoint: /^\{"v":\d+,"/,
   control: /^(\{"v":\d+,"(holder|runs|suspendedMs|nextMs|settings)":|\{"(cluster|carried)":)/,
 };
 const JOURNAL = 'id/%journal';

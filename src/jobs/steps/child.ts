@@ -211,10 +211,13 @@ export class Child {
   async #revive(child: JobAddress): Promise<boolean> {
     const { context, stop } = this.#call;
     const { keys } = context;
+    const { store } = this.#given;
     for (let event = await this.#event(); event !== null; event = await this.#event()) {
       if (storedEventOf(keys, event).caught === undefined) return true;
       const { key, modRevision } = event;
-      await this.#given.store.write([{ delete: key }, useReserve(keys)], [{ key, modRevision }]);
+      // `undo` takes a deletion without a put for a mistake, and would bring the failure back.
+      const same = { put: this.#retries, value: store.rows.get(this.#retries) ?? '' };
+      await store.write([{ delete: key }, same, useReserve(keys)], [{ key, modRevision }]);
     }
     const status = await statusOfChild(this.#call, child);
     if (status?.state === 'failed')
