@@ -97,6 +97,24 @@ test('a queue that was used again reclaims each old job once, in the order of it
   expect([q.do('reclaim', { owner }), q.readJobs({ owner }).counts]).toEqual(['unknown', []]);
 });
 
+test.each([
+  ['in its turn', { group: 'g' }, 'between next'],
+  ['behind the job of its key', { group: 'h', groupConcurrency: 2 }, 'next'],
+])('a reclaimed successor stays %s', (_, group, expected) => {
+  const keyed = { deduplication: 'k', replaces: true, ...group };
+  q.addAll('first', keyed);
+  q.take({ ids: ['first'] });
+  q.addAll('between', group);
+  q.addAll('next', keyed);
+  q.run(DELETE_ALL);
+  q.addAll('newer');
+  q.do('reclaim', { owner });
+  const held = (['waiting', 'delayed'] as const).flatMap(
+    (list) => q.readJobs({ list, limit: 9 }).jobs,
+  );
+  expect([idsOf(held), q.job('next')?.after]).toEqual([expected, text('first')]);
+});
+
 test('compaction removes the rows in steps, and the key then says that they are missing', () => {
   for (let part = 0; part < 8; part++)
     q.addAll(Array.from({ length: 1_000 }, (_, at) => `j${part}-${at}`).join(' '));

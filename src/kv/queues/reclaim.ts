@@ -49,15 +49,15 @@ function takeSettings(queue: Queue, { head: old }: Queue): void {
   Object.assign(old, { isPaused: false, concurrency: 0, rateJobs: 0, ratePerMs: 0 });
 }
 
-/** The jobs of a deduplication key move together. They lose that key if a newer job has it. */
+/** A successor moves after the job before it. They lose their key if a newer job has it. */
 function moveWithKey(from: Queue, to: Queue, job: Job, dropped: JobRecord[]): void {
   if (job.state === null) return;
   to.create();
   const { id, deduplication } = job;
   const { first = '', next = '' } = deduplication === '' ? {} : from.deduplication(deduplication);
   const isHolder = id === first || id === next;
-  const holdsKey = isHolder && lastPendingOf(to, deduplication) === null;
-  for (const each of isHolder ? [from.job(first), from.job(next)] : [job]) {
+  const holdsKey = isHolder && (lastPendingOf(to, deduplication)?.id ?? first) === first;
+  for (const each of id === next ? [from.job(first), job] : [job]) {
     const { state, takes, events, endMs } = each;
     if (state === null) continue;
     const { outcome } = restore(to, {
