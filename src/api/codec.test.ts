@@ -24,6 +24,7 @@ import {
   encodeResolveResult,
   encodeStatus,
   type KeyRange,
+  MOVES,
   type Txn,
   type TxnOperation,
 } from './index.ts';
@@ -72,6 +73,13 @@ describe('our codec and protobufjs on the .proto file', () => {
       agree(type, command, encodeCommand, decodeCommand, commandPlain);
     });
     await fc.assert(check, CHECK);
+  });
+
+  test.each(Object.values(MOVES))('both know the move $type', (move) => {
+    const success = [{ type: 'jobs', root: bytesOf('q/'), moves: [move] }] as const;
+    const operation = { type: 'txn', compares: [], success, failure: [] } as const;
+    const command = { type: 'operation', session: null, operation } as const;
+    agree(messageType('Command'), command, encodeCommand, decodeCommand, commandPlain);
   });
 
   slow('an answer means the same to both, and its bytes are those of protobufjs', async () => {

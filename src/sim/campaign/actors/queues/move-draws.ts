@@ -166,14 +166,18 @@ export class MoveDraws {
     return stream.chance(0.2) ? { success: [{ txn }] } : txn;
   }
 
-  /** It has at most one tick, because each counts as a thousand jobs. */
-  #step(first = this.#stream.chance(0.05) ? [this.#moves.tick() as JobMove] : []): Step {
-    const { limit, tick, add, take, requeue, end, send, ...rare } = this.#moves;
+  /** It has at most one tick or purge, because each counts as a thousand jobs. */
+  #step(first = this.#stream.chance(0.08) ? [this.#bulkMove()] : []): Step {
+    const { limit, tick, purge, add, take, requeue, end, send, ...rare } = this.#moves;
     const usual = [add, add, take, requeue, end, send];
     const draws = [...usual, ...usual, ...Object.values(rare)];
     const length = this.#stream.pick([1, 1, 2, 3, 6]);
     const moves = [...first, ...Array.from({ length }, () => this.#stream.pick(draws)())];
     return queueStep({ type: 'jobs', root: bytesOf(this.#root), moves });
+  }
+
+  #bulkMove(): JobMove {
+    return this.#stream.chance(0.6) ? this.#moves.tick() : this.#moves.purge();
   }
 
   #read(): Step {
