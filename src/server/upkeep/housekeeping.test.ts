@@ -368,7 +368,7 @@ test('no kind of work can use up the reserve of the work that frees its space', 
   }
 });
 
-slow('a small step passes after a large write has overshot the part for results', async () => {
+test('a small step passes after a large write has overshot the part for results', async () => {
   keepHouse({ mode: 'revision', retention: 1e9 });
   await fill();
   const commands = [...WORKER_COMMANDS, STEP_COMMAND];
