@@ -144,6 +144,7 @@ export {
   ownerKeyOf,
   rangeOfReadJobs,
   rootOfOwnerKey,
+  showsJobs,
 } from './queues/journal.ts';
 export { JOB_LIMITS } from './queues/limits.ts';
 export * from './queues/moves.ts';

@@ -10,7 +10,7 @@ import type {
   TxnOperationResult,
 } from './command.ts';
 import { type KeyRange, prefixRange, withPrefix } from './key-range.ts';
-import { rangeOfReadJobs } from './queues/journal.ts';
+import { rangeOfReadJobs, showsJobs } from './queues/journal.ts';
 import { bytesOfJobs, validateJobs, validateReadJobs } from './queues/validate.ts';
 import { movedRange, validateMove } from './steps.ts';
 import {
@@ -134,7 +134,7 @@ const STEPS: {
     validate: validateJobs,
     within: rootWithin,
     bytes: bytesOfJobs,
-    keys: ({ root }) => [{ effect: 'manages', range: prefixRange(root), isRead: true }],
+    keys: (step) => [{ effect: 'manages', range: prefixRange(step.root), isRead: showsJobs(step) }],
     mapValues: same,
   },
   readJobs: {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import type { Operation } from '../api/index.ts';
+import { MOVES, type Operation } from '../api/index.ts';
 import { hex } from '../lib/index.ts';
 import { answerKey } from './rows.ts';
 import {
@@ -82,6 +82,10 @@ describe('a session from before access control', () => {
 });
 
 const CARD = text('ann/card');
+const addOf = (deduplication: string): Operation => {
+  const move = { ...MOVES.add, id: text('a'), deduplication: text(deduplication) };
+  return txn([], [{ type: 'jobs', root: text('ann/q/'), moves: [move] }]);
+};
 const TELLING: [string, Operation][] = [
   ['a previous value', put('ann/card', 'new', true)],
   ['deleted values', del(span('ann/', 'ann0'), true)],
@@ -89,12 +93,19 @@ const TELLING: [string, Operation][] = [
   ['a range', txn([], [rangeOf('ann/card')])],
   ['a count', txn([], [txn([], [{ ...rangeOf(span('ann/', 'ann0')), countOnly: true }])])],
   ['a comparison', txn([compare('ann/card', 'value', 'equal', '4711')], [])],
+  ['a deduplicated add', addOf('k')],
   ['a sum', txn([], [{ type: 'increment', key: CARD, by: 1 }])],
   [
     'a moved value',
     txn([], [{ ...del('ann/card'), type: 'move', stripBytes: 4, to: text('ann/x/'), limit: 1 }]),
   ],
 ];
+
+test('a user who may only write a queue gets the kept answer of a plain add', () => {
+  const { kv, answer } = switchedOnAfter(addOf(''));
+  kv.grant('ann', 'ann/', 'write');
+  expect([answer.type, kv.say('ann', inSession(addOf(''), 1, 1))]).toEqual(['txn', answer]);
+});
 
 describe.each(TELLING)('a kept answer with %s', (_what, operation) => {
   function expectWithheld(kv: Users, user: string): void {

@@ -1,6 +1,6 @@
 import { ByteWriter, briefConcat, bytesKey, DecodeError, hex, utf8Bytes } from '../../lib/index.ts';
 import { type KeyRange, prefixRange, singleKey } from '../key-range.ts';
-import type { ReadJobs } from './moves.ts';
+import type { JobsStep, ReadJobs } from './moves.ts';
 
 /*
  * The ordinary keys of a queue that its moves write.
@@ -64,6 +64,13 @@ export function rootOfOwnerKey(key: Uint8Array): Uint8Array | null {
 /** The keys that a reader must be allowed to read. The journal shows all statuses anyway. */
 export function rangeOfReadJobs({ root, statusOnly }: ReadJobs): KeyRange {
   return statusOnly ? singleKey(journalKeyOf(root)) : prefixRange(root);
+}
+
+/** False if its result shows nothing of another job. So a worker need not read its `failureQueue`. */
+export function showsJobs({ moves }: JobsStep): boolean {
+  return moves.some((move) =>
+    move.type === 'add' ? move.deduplication.length > 0 : move.type !== 'release',
+  );
 }
 
 /** The prefix of the steps and events of all jobs. A job's id and a slash follow. */

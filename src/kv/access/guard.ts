@@ -1,7 +1,6 @@
 import {
   type AccessNeed,
   type Caller,
-  type JobMove,
   type KeyRange,
   KvError,
   movedRange,
@@ -9,6 +8,7 @@ import {
   prefixRange,
   type Query,
   rangeOfReadJobs,
+  showsJobs,
   singleKey,
   type Txn,
   type TxnOperation,
@@ -159,7 +159,7 @@ export class AccessGuard {
         return;
       }
       case 'jobs':
-        if (!step.moves.every(isBlind)) demand(rights, 'read', prefixRange(step.root));
+        if (showsJobs(step)) demand(rights, 'read', prefixRange(step.root));
         return demand(rights, 'write', prefixRange(step.root));
       case 'readJobs':
         return demand(rights, 'read', rangeOfReadJobs(step));
@@ -191,9 +191,4 @@ function demandKey(rights: Rights, access: 'read' | 'write', key: Uint8Array): v
 
 function denied(): KvError {
   return new KvError('PERMISSION_DENIED', 'permission denied');
-}
-
-/** Its result shows nothing of another job. So a worker need not read its `failureQueue`. */
-function isBlind(move: JobMove): boolean {
-  return move.type === 'release' || (move.type === 'add' && move.deduplication.length === 0);
 }

@@ -51,8 +51,13 @@ export function needsOf(operation: Operation | TxnOperation, keysOf: KeysOfLease
         ...writingAll(operation.lease === undefined ? [] : keysOf(operation.lease)),
       ];
     }
-    case 'jobs':
-      return (['read', 'write'] as const).map((access) => ({ access, ...below(operation.root) }));
+    case 'jobs': {
+      const showsJobs = operation.moves.some((move) =>
+        move.type === 'add' ? move.deduplication.length > 0 : move.type !== 'release',
+      );
+      const accesses = showsJobs ? (['read', 'write'] as const) : (['write'] as const);
+      return accesses.map((access) => ({ access, ...below(operation.root) }));
+    }
     case 'readJobs': {
       const journal = Buffer.concat([operation.root, Buffer.from('id/%journal')]);
       return [
