@@ -368,6 +368,13 @@ test('no kind of work can use up the reserve of the work that frees its space', 
   }
 });
 
+test('its start reads no row, whose damage would leave a member half built', () => {
+  leads = false;
+  const reads = [vi.spyOn(state.store, 'get'), vi.spyOn(state.store, 'range')];
+  keepHouse(null);
+  expect(reads.map(({ mock }) => mock.calls)).toEqual([[], []]);
+});
+
 test('a small step passes after a large write has overshot the part for results', async () => {
   keepHouse({ mode: 'revision', retention: 1e9 });
   await fill();

@@ -65,7 +65,8 @@ export class Housekeeping {
       isFreeing: (revision) => mustWait(this.space.plan, revision) && parts.leads(),
       isSpared: (command) => this.#spares(command),
     });
-    this.afterApply();
+    // A member leads only after its start, so the queues' row need not be read yet.
+    this.#look();
   }
 
   /** True if history is never compacted early, so that it may be what fills the quota. */
@@ -104,16 +105,20 @@ export class Housekeeping {
   }
 
   afterApply(): void {
-    this.space.look();
-    this.#watchLeases();
+    this.#look();
     this.#queueTicks.look();
-    this.#earlyFlush.afterApply();
-    this.#planStep({ mayHurry: false });
   }
 
   close(): void {
     for (const part of [this.#tasks, this.space, this.delayed, this.#earlyFlush]) part.close();
     this.#queueTicks.close();
+  }
+
+  #look(): void {
+    this.space.look();
+    this.#watchLeases();
+    this.#earlyFlush.afterApply();
+    this.#planStep({ mayHurry: false });
   }
 
   /** True if the encoded command may use the quota's reserve now. */
