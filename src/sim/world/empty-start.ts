@@ -47,6 +47,9 @@ export class NewId extends Error {
 /** The operator stops a founder that cannot know of its cluster (decision 0015, "Limits"). */
 export class HeldBack extends Error {}
 
+/** The cluster has not decided a request, perhaps for lack of a majority. That is no refusal. */
+export class InDoubt extends JoinError {}
+
 /** The members that a caller knows. */
 export function askSimCaller(
   { ports }: Pick<MemberParts, 'ports'>,
@@ -145,14 +148,14 @@ function change(seeking: Seeking, known: KnownMembers, request: MemberRequest): 
   const reached = known.members.filter(({ peerUrls }) => ports.isReached(host, peerUrls[0] ?? ''));
   return new Promise((resolve, reject) => {
     if (reached.length === 0) return reject(new JoinError('no member answers'));
-    const timer = io.clock.setTimer(ANSWERS_WITHIN_MS, () => reject(new JoinError('in doubt')));
+    const timer = io.clock.setTimer(ANSWERS_WITHIN_MS, () => reject(new InDoubt('in doubt')));
     const { name } = host.process.random.pick(reached);
     const from = { client: host.process, place: 'operator', host: name };
     changeOnce(clients, from, request, (reply) => {
       world.movePromises();
       timer.cancel();
       if (reply?.type === 'changed') resolve(reply.memberId);
-      else reject(new JoinError(reply?.type === 'refused' ? reply.text : 'in doubt'));
+      else reject(reply?.type === 'refused' ? new JoinError(reply.text) : new InDoubt('in doubt'));
     });
   });
 }

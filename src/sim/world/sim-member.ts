@@ -18,7 +18,7 @@ import {
 } from '../../server/internal.ts';
 import type { ClientDoor } from './client-network.ts';
 import { copyDisk } from './disk-copy.ts';
-import { HeldBack, NewId, startEmpty } from './empty-start.ts';
+import { HeldBack, InDoubt, NewId, startEmpty } from './empty-start.ts';
 import { Holdings, holdingClock } from './holdings.ts';
 import { linkPeers, openDoor, optionsOf } from './member-links.ts';
 import {
@@ -451,7 +451,8 @@ export class SimMember {
       this.#parts.onNewId(this.id, reason.membership);
       return this.#giveUp();
     }
-    if (reason instanceof HeldBack) return this.restartAfter(this.#stream.between(100, 3_000));
+    if (reason instanceof HeldBack || reason instanceof InDoubt)
+      return this.restartAfter(this.#stream.between(100, 3_000));
     const isRemoval = reason instanceof MemberRemovedError;
     if (isRemoval && (!isSeeking || this.#isRemoved)) return this.#retire();
     // A stale list may lack a member that has no data. It tries again.
