@@ -1,4 +1,4 @@
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { dirname } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { describe, expect, inject, test } from 'vitest';
@@ -82,4 +82,12 @@ describe('a signal', () => {
     const { code } = await script(`${HOST} performance.now = () => 7; twice('SIGINT', ${echo});`);
     expect(code).toBe(0);
   });
+});
+
+test("a member switches off V8's fast calls, as the flag at a start does", async () => {
+  const print = `console.error(process.getBuiltinModule('node:v8').cachedDataVersionTag());`;
+  const { lines } = await script(`${print} (await load('runtime')).avoidFastCalls(); ${print}`);
+  const args = ['--no-turbo-fast-api-calls', '--input-type=module', '-e', print];
+  const flagged = spawnSync(process.execPath, args, { encoding: 'utf8' }).stderr.trim();
+  expect(lines.map((tag) => tag === flagged)).toEqual([false, true]);
 });

@@ -25,3 +25,11 @@ export function guardProcess(log: Log): void {
     if (!isCollectionWarning(warning)) log.warn(`node: ${reasonOf(warning)}`);
   });
 }
+
+/**
+ * V8 14.6 aborts the process if it discards optimized code during a fast call into Node, such as
+ * `Buffer.compare`: "Lazy deopt after a fast API call". Call this only in our own process.
+ */
+export function avoidFastCalls(): void {
+  process.getBuiltinModule('node:v8').setFlagsFromString('--no-turbo-fast-api-calls');
+}

@@ -62,7 +62,7 @@ async function serve(command: ServeArguments, host: Host): Promise<ExitCode> {
   );
   const { processLog } = await import('./log.ts');
   const { logPlaces } = await import('./log-outputs.ts');
-  const { guardProcess } = await import('../runtime.ts');
+  const { avoidFastCalls, guardProcess } = await import('../runtime.ts');
   const { letHeapGrow } = await import('./heap-growth.ts');
   const { collectRegularly } = await import('./regular-collections.ts');
   const { returnFreedMemory } = await import('./freed-memory.ts');
@@ -72,6 +72,7 @@ async function serve(command: ServeArguments, host: Host): Promise<ExitCode> {
   const level = settings['log-level'] ?? SETTINGS['log-level'].default;
   const log = await processLog({ outputs, level });
   guardProcess(log);
+  avoidFastCalls();
   letHeapGrow();
   limitYoungGeneration();
   collectRegularly();

@@ -60,7 +60,9 @@ export const runHere: Runner = { run: runTask, close() {} };
 
 /** Runs in a process of its own, started from the compiled `worker`. */
 export function forkRunner(worker: string = ownWorker()): Runner {
-  const child = fork(worker, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] });
+  // See `avoidFastCalls`. A long campaign meets that abort of V8.
+  const execArgv = [...process.execArgv, '--no-turbo-fast-api-calls'];
+  const child = fork(worker, { execArgv, stdio: ['ignore', 'inherit', 'inherit', 'ipc'] });
   return {
     run: (task) => ask(child, task),
     close: () => {
