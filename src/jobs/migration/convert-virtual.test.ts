@@ -40,7 +40,8 @@ async function store(clerk: Clerk, ...all: OldKeys[]): Promise<void> {
 /** The data of the jobs in the order of their starts, once no job is left to run. */
 async function starts({ work }: Scene, options: WorkOptions = {}): Promise<unknown[]> {
   const all: unknown[] = [];
-  const stop = work(({ data }) => void all.push(data), options);
+  // Overdue jobs become ready just after the first take, so a job must take a moment.
+  const stop = work(({ data }) => wait(5, void all.push(data)), options);
   for (let count = -1; count < all.length; await wait(3_000)) count = all.length;
   await stop();
   return all;
@@ -305,6 +306,28 @@ test('while an old worker lives on any queue, work waits with one warning, and c
     await queue(clerk.within('tenant/'), 'q').add(1);
     await lease.revoke();
     await wait(3_000);
+    expect(await end()).toBe('a');
+  }));
+
+test.each([
+  [10_000, 'added: true'],
+  [60_000, 'has a worker of quorate 0.9.0'],
+])('a call outlasts the lease of a dead old worker, unless it is long: %i ms', (ttlMs, said) =>
+  withQueue(async ({ clerk, jobs }) => {
+    const { id: lease } = await clerk.leases.grant({ ttlMs });
+    await clerk.put('queue/other/worker/w', '{"v":1,"holder":"h:1"}', { lease });
+    await store(clerk, old('ready/', 1, 'a'));
+    expect(await jobs.add(1).then(({ added }) => `added: ${added}`, String)).toContain(said);
+  }),
+);
+
+test('overdue jobs stay delayed until a worker comes, and then run', () =>
+  withQueue(async ({ clerk, jobs, work, end }) => {
+    await store(clerk, old(later(5), 1, 'a'));
+    await convertQueue(clerk, new Keys('q'));
+    await wait(60_000);
+    expect((await jobs.inspect('a'))?.state).toBe('delayed');
+    work(({ data }) => data);
     expect(await end()).toBe('a');
   }));
 

@@ -167,9 +167,9 @@ export function restoreJob(place: OldPlace, found: Surroundings): RestoreJob {
 }
 
 function dueMsOf({ path, job }: OldPlace): number {
-  if (job.deferrals !== undefined && !job.isReplaced) return 0;
-  const isDelayed = path.startsWith('later/');
-  const dueMs = isDelayed ? Number.parseInt(path.slice(6), 10) : job.isReplaced && job.dueMs;
+  if (job.deferrals !== undefined && !job.isReplaced && job.after === undefined) return 0;
+  if (path.startsWith('later/')) return countIn(Number.parseInt(path.slice(6), 10), NEVER_MS);
+  const dueMs = job.isReplaced && job.dueMs;
   return Number(dueMs) > Date.now() ? countIn(dueMs, NEVER_MS) : 0;
 }
 

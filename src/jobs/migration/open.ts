@@ -6,7 +6,8 @@ import { sharedTimeLimit } from '../../lib/index.ts';
 import { contextOf, hasCode, perClerk, type RecipeContext, warn } from '../../work/index.ts';
 import type { Keys } from '../format/index.ts';
 import { Access, callsOf, NAMES_IN_MEMORY_MAX, type QueueStore } from '../records/access.ts';
-import { convert, seal } from './convert.ts';
+import { convert } from './convert.ts';
+import { sealAfterDeadWorkers } from './dead-workers.ts';
 import { OldKeys } from './old-keys.ts';
 import { firstWriteOf, type Rate } from './old-rate.ts';
 import { explainUnconverted, isUnconverted, missingStepOf, refusedQueueOf } from './refusals.ts';
@@ -132,7 +133,7 @@ export async function convertQueue(
 ): Promise<void> {
   const { clerk, clock, random } = contextOf('queue', given);
   const queue = new OldKeys(clerk, keys, callsOf(calls));
-  await seal(queue);
+  await sealAfterDeadWorkers(queue, clock);
   for (let losses = 0; ; losses++) {
     try {
       if (await convert(queue)) return;

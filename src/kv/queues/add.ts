@@ -30,6 +30,7 @@ export function add(queue: Queue, move: AddJob): JobMoveResult {
 }
 
 export function restore(queue: Queue, move: RestoreJob): JobMoveResult {
+  queue.head.isDormant ||= !queue.exists;
   queue.create();
   const id = bytesKey(move.id);
   if (queue.job(id).state !== null) return only('exists');

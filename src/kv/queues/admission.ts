@@ -70,6 +70,7 @@ function displace(queue: Queue, job: Job, priority = job.priority): void {
   const [last] = queue.list('placed').first(query);
   if (last === undefined || last.rank <= priority) return;
   const other = queue.job(last.id);
+  if (queue.head.isDormant && other.hasBegun) return;
   queue.unlist(other);
   other.hasPlace = false;
   queue.group(job.group).busy--;

@@ -3,7 +3,7 @@ import { decodeCarried, JOB_LISTS } from '../../api/index.ts';
 import { EMPTY_BYTES } from '../../lib/index.ts';
 import { StateView } from '../state-view.ts';
 import { string, text } from '../testing/harness.ts';
-import { QueueScene } from '../testing/queue-scene.ts';
+import { QueueScene, ROOT } from '../testing/queue-scene.ts';
 
 function keysOf({ store }: QueueScene, prefix = EMPTY_BYTES) {
   return [...new StateView(store).carriedKeys(prefix)].flat();
@@ -74,5 +74,25 @@ test('a stored copy keeps its meaning', () => {
   expect(decodeCarried(value)).toMatchObject([
     { type: 'restore', id: text('a'), data: text('1'), state: 'failed', takes: 2, holdsKey: true },
     { type: 'pause', isPaused: true },
+  ]);
+});
+
+test('a restored queue keeps its states until the first take, which a member proposes', () => {
+  const q = new QueueScene();
+  const tenant = { group: 'g', groupConcurrency: 1 };
+  q.do('restore', { id: 'due', dueMs: 1 });
+  expect(q.machine.queueOutlook(ROOT, q.timeMs).ready).toBe(1);
+  q.do('restore', { id: 'begun', hasBegun: true, ...tenant });
+  q.do('restore', { id: 'urgent', priority: 1, ...tenant });
+  q.do('tick', { wallMs: 5 });
+  expect(q.states('due begun urgent')).toBe('delayed ready waiting');
+  expect(q.machine.dueQueues({ dueMs: 5, endMs: 0 }, 1)).toEqual([]);
+  expect(q.take()).toBe('begun');
+  expect(q.machine.dueQueues({ dueMs: 5, endMs: 0 }, 1)).toHaveLength(1);
+  q.do('tick', { wallMs: 5 });
+  expect([q.states('due'), q.take(), q.machine.queueOutlook(ROOT, q.timeMs).ready]).toEqual([
+    'ready',
+    'due',
+    0,
   ]);
 });

@@ -33,6 +33,8 @@ export class Head {
   isRevived = false;
   /** It is deleted, and `reclaim` has begun to empty it. So it cannot return as a whole. */
   isSplit = false;
+  /** A restore has created it, and no take has come since. Its jobs keep their states till then. */
+  isDormant = false;
   isPaused = false;
   /** The last job came from the lane of begun work, so the other lane has the next turn. */
   tookAhead = false;
@@ -65,6 +67,7 @@ export class Head {
     this.isClosed = reader.bool();
     this.isRevived = reader.bool();
     this.isSplit = reader.bool();
+    this.isDormant = reader.bool();
     this.isPaused = reader.bool();
     this.tookAhead = reader.bool();
     this.concurrency = reader.varint();
@@ -92,6 +95,7 @@ export class Head {
     writer.bool(this.isClosed);
     writer.bool(this.isRevived);
     writer.bool(this.isSplit);
+    writer.bool(this.isDormant);
     writer.bool(this.isPaused);
     writer.bool(this.tookAhead);
     for (const each of [this.concurrency, this.rateJobs, this.ratePerMs]) writer.varint(each);

@@ -15,6 +15,7 @@ export interface QueueOutlook {
 
 export function outlookOf(tables: QueueTables, root: string, nowMs: number): QueueOutlook {
   const head = new Head(headRowOf(tables, root).value);
-  const ready = head.counts.ahead + head.counts.ready;
+  // A held take must end the dormancy, also if all jobs are delayed.
+  const ready = head.counts.ahead + head.counts.ready || Number(head.isDormant);
   return { ready, room: roomIn(head, nowMs), rateWaitMs: rateWaitMs(head, nowMs) };
 }

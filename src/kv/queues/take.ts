@@ -30,6 +30,10 @@ export function take(queue: Queue, move: TakeJobs): JobMoveResult {
   // A lease can be granted again before the jobs of its former worker have returned.
   if (!context.leaseLives(move.lease) || queue.row('lostWorker', worker).value !== null)
     return only('leaseEnded');
+  if (head.isDormant) {
+    Object.assign(head, { isDormant: false, dueMs: 0 });
+    queue.touch();
+  }
   if (head.isPaused) return only('paused');
   const room = roomIn(head, context.nowMs);
   if (room === 0) return { ...only('limited'), waitMs: rateWaitMs(head, context.nowMs) };

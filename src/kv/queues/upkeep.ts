@@ -37,7 +37,7 @@ export function tick(queue: Queue, { wallMs }: TickQueue): JobMoveResult {
   }
   const hasLostWorker = upkeep.recoverJobs() || head.isRevived;
   upkeep.each('ending', { rankMax: context.nowMs }, (job) => giveBack(queue, job));
-  upkeep.each('delayed', { rankMax: wallMs }, (job) => {
+  upkeep.each('delayed', { rankMax: head.isDormant ? 0 : wallMs }, (job) => {
     queue.unlist(job);
     job.dueMs = 0;
     enqueue(queue, job);
@@ -45,7 +45,7 @@ export function tick(queue: Queue, { wallMs }: TickQueue): JobMoveResult {
   upkeep.each('done', { rankMax: context.nowMs }, (job) => removeDone(queue, job, 'expired'));
   const firstOf = (list: 'delayed' | 'ending' | 'done'): number =>
     queue.list(list).first({ limit: 1 })[0]?.rank ?? NEVER;
-  head.dueMs = firstOf('delayed');
+  head.dueMs = head.isDormant ? NEVER : firstOf('delayed');
   head.endMs = hasLostWorker ? 0 : Math.min(firstOf('ending'), firstOf('done'));
   queue.touch();
   return only('ok');

@@ -140,8 +140,12 @@ class Drain {
     }
   }
 
+  /** Without the delayed jobs of a dormant queue, which wait for a take. */
   #jobs(): readonly Job[] {
-    return ROOTS.flatMap((root) => this.#parts.stage.replay.queues.jobsOf(root));
+    const { queues } = this.#parts.stage.replay;
+    return ROOTS.flatMap((root) =>
+      queues.jobsOf(root).filter(({ state }) => state !== 'delayed' || !queues.isDormant(root)),
+    );
   }
 }
 

@@ -44,6 +44,8 @@ export interface Surroundings {
   /** The revision that the command makes. */
   readonly revision: number;
   readonly logMs: number;
+  /** The queue had rows before it. */
+  readonly exists: boolean;
   readonly leaseLives: (lease: bigint) => boolean;
   /** Whether this key exists after the prefix of all steps. */
   readonly hasStep: (name: string) => boolean;
@@ -92,6 +94,7 @@ export class Moves {
     this.#hasTicked ||= move.type === 'tick';
     if (move.type === 'limit') this.hasCreated ||= move.concurrency + move.rateJobs > 0;
     if (move.type === 'pause') this.hasCreated ||= move.isPaused;
+    this.#queue.isDormant ||= move.type === 'restore' && !this.#around.exists && !this.hasCreated;
     this.hasCreated ||= move.type === 'add' || move.type === 'restore';
     switch (move.type) {
       case 'add':
@@ -227,6 +230,7 @@ export class Moves {
     const queue = this.#queue;
     const isLost = !this.#around.leaseLives(lease) || queue.workers.get(lease) === 'lost';
     if (isLost) return { outcome: 'leaseEnded' };
+    queue.isDormant = false;
     if (queue.isPaused) return { outcome: 'paused' };
     if (this.#isLimited()) return this.#rateRefusal() ?? { outcome: 'limited' };
     const jobs: Job[] = [];
@@ -390,7 +394,8 @@ export class Moves {
       ({ seq }) => seq,
     );
     for (const job of over) this.#giveBack(job);
-    for (const job of list('delayed')) if (job.dueMs > 0 && job.dueMs <= wallMs) this.#wake(job);
+    for (const job of this.#queue.isDormant ? [] : list('delayed'))
+      if (job.dueMs > 0 && job.dueMs <= wallMs) this.#wake(job);
     for (const job of list('done').filter(isOver)) this.#remove(job, 'expired');
     return { outcome: 'ok' };
   }

@@ -6,6 +6,8 @@ export interface Queue {
   jobs: Job[];
   limits: QueueLimits;
   isPaused: boolean;
+  /** From a restore that creates it until the first take. */
+  isDormant: boolean;
   /** Each start counts against the rate until its log time. The oldest is first. */
   starts: { readonly untilMs: number; readonly revision: number }[];
   /** The leases that have taken jobs. One that has ended is lost until the next tick. */
@@ -24,6 +26,7 @@ export function newQueue(): Queue {
     jobs: [],
     limits,
     isPaused: false,
+    isDormant: false,
     starts: [],
     workers: new Map(),
     lastLane: 'ready',
@@ -190,6 +193,7 @@ export class Admission {
     );
     const last = sorted(ready, urgencyOf, ({ seq }) => seq).at(-1);
     if (last === undefined || isOrdered(job) || urgencyOf(last) <= urgency) return;
+    if (this.#queue.isDormant && last.hasBegun) return;
     last.hasPlace = false;
     this.enter(last, 'waiting');
     this.#place(job);

@@ -83,6 +83,10 @@ export class ReplayQueues {
     return this.#queues.get(root)?.jobs ?? [];
   }
 
+  isDormant(root: string): boolean {
+    return this.#queues.get(root)?.isDormant === true;
+  }
+
   /** The job's revision before the current command; 0 if there is no such job. */
   revisionOf(root: Uint8Array, id: Uint8Array): number {
     return jobNamed(this.#queues.get(bytesKey(root)) ?? newQueue(), bytesKey(id))?.revision ?? 0;
@@ -234,7 +238,13 @@ export class ReplayQueues {
       const stored = this.#exists(root) ? this.#queues.get(root) : undefined;
       const queue = copyOf(stored ?? { ...newQueue(), workers });
       const hasStep = (name: string): boolean => keys.at(stepsOf(root) + name) !== null;
-      const around = { revision: keys.revision + 1, logMs: logMs(), leaseLives, hasStep };
+      const around = {
+        revision: keys.revision + 1,
+        logMs: logMs(),
+        leaseLives,
+        hasStep,
+        exists: stored !== undefined,
+      };
       return { queue, moves: new Moves(queue, around), taken: [] };
     });
   }

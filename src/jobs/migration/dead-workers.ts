@@ -1,0 +1,48 @@
+import { OLD_WORKER_FOLDERS } from '../../api/index.ts';
+import { type Clock, sleepOrThrow } from '../../io/index.ts';
+import { hasCode, RECIPE_LIMITS } from '../../work/index.ts';
+import type { Keys } from '../format/index.ts';
+import { seal } from './convert.ts';
+import type { OldKeys } from './old-keys.ts';
+import { isUnconverted, missingStepOf, refusedQueueOf } from './refusals.ts';
+
+/*
+ * An old worker that was killed, or whose cluster was restored, keeps its key until its lease ends.
+ * Nobody can stop such a worker. So the first call waits for it, unless that lease is a long one.
+ */
+
+const LOOK_MS = 200;
+
+/** @throws KvError as `seal`, as soon as an old worker renews its lease. */
+export async function sealAfterDeadWorkers(queue: OldKeys, clock: Clock): Promise<void> {
+  for (let lastMs: Map<bigint, number> | undefined; ;) {
+    try {
+      return await seal(queue);
+    } catch (error) {
+      if (!isUnconverted(error) || missingStepOf(error) !== 'stopWorkers') throw error;
+      const leftMs = await leasesOf(queue, refusedQueueOf(queue.keys, error)).catch(
+        (cause: unknown) => Promise.reject(hasCode(cause, 'PERMISSION_DENIED') ? error : cause),
+      );
+      const isFading = ([lease, ms]: [bigint, number]): boolean =>
+        ms <= (lastMs?.get(lease) ?? RECIPE_LIMITS.leaseTtlMs);
+      // One look can come just after the last lease's end. A second one cannot find that worker.
+      if (!leftMs.entries().every(isFading) || (leftMs.size === 0 && lastMs?.size === 0))
+        throw error;
+      lastMs = leftMs;
+    }
+    await sleepOrThrow(clock, LOOK_MS, queue.calls.signal);
+  }
+}
+
+/** The remaining times of the first old workers of a queue. */
+async function leasesOf({ store, calls }: OldKeys, { root }: Keys): Promise<Map<bigint, number>> {
+  const leftMs = new Map<bigint, number>();
+  for (const folder of OLD_WORKER_FOLDERS) {
+    const { entries } = await store.range({ prefix: root + folder }, { ...calls, limit: 8 });
+    for (const { lease } of entries) {
+      const found = lease === undefined ? null : await store.leases.timeToLive(lease, calls);
+      if (lease !== undefined && found !== null) leftMs.set(lease, found.remainingMs);
+    }
+  }
+  return leftMs;
+}
