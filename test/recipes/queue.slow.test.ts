@@ -143,8 +143,8 @@ test.each([FORMAT_1, EXTENDED, WITH_STEPS])(
   'the jobs of %s can be found and cancelled',
   async (file) => {
     const jobs = await storedQueue(file);
-    // The worker of `taken` is gone, and the time of `later` has passed.
-    const states = { lined: 'waiting', taken: 'ready', later: 'ready', ready: 'ready' };
+    // The worker of `taken` is gone. `later` is overdue, and stays delayed until a worker comes.
+    const states = { lined: 'waiting', taken: 'ready', later: 'delayed', ready: 'ready' };
     for (const [id, state] of Object.entries(states)) {
       expect(await jobs.inspect(id)).toMatchObject({ state, data: `of ${id}` });
       expect(await jobs.cancel(id)).toBe(true);
@@ -156,7 +156,7 @@ test.each([FORMAT_1, EXTENDED, WITH_STEPS])(
 test.each([FORMAT_1, EXTENDED, WITH_STEPS])('the jobs of %s run to their end', async (file) => {
   const jobs = await storedQueue(file);
   await jobs.resume();
-  expect(await jobs.counts()).toMatchObject({ ready: 3, waiting: 1, running: 0 });
+  expect(await jobs.counts()).toMatchObject({ ready: 2, delayed: 1, waiting: 1, running: 0 });
   expect(await jobs.failed()).toMatchObject([{ id: 'failed', error: 'no luck' }]);
   expect(await jobs.retry('failed')).toBe(true);
   start(jobs, ({ data }) => data);

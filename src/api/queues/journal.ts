@@ -66,7 +66,7 @@ export function rangeOfReadJobs({ root, statusOnly }: ReadJobs): KeyRange {
   return statusOnly ? singleKey(journalKeyOf(root)) : prefixRange(root);
 }
 
-/** False if its result shows nothing of another job. So a worker need not read its `failureQueue`. */
+/** False if its result shows no other job. So a worker need not read its `failureQueue`. */
 export function showsJobs({ moves }: JobsStep): boolean {
   return moves.some((move) =>
     move.type === 'add' ? move.deduplication.length > 0 : move.type !== 'release',
