@@ -42,9 +42,12 @@ test.each([
   ['that moves the leader', encodeMoveRequest(0n)],
 ])('a clerk cannot have a command %s forwarded', async (_, command) => {
   const { url } = await testMember();
+  let hellos = 0;
   const answers = await new Promise((resolve, reject) => {
     const channel = grpcChannels(systemClock).open(parseEndpoint(url), {
+      // A member greets again when its leader changes.
       onHello: ({ memberId }) =>
+        hellos++ === 0 &&
         channel.send([{ id: 1, body: { type: 'command', command }, forwardTo: memberId }]),
       onReplies: (replies) =>
         replies.length > 0 && resolve(replies.map(({ answer }) => decodeAnswer(answer))),

@@ -12,8 +12,8 @@ const STORIES = {
   finished: `done: ${START}, paid done, ship done`,
   cancelled: `cancelled: ${START}, paid waiting`,
   waiting: `delayed: ${START}, paid waiting`,
-  early: `ready: ${START}, cool-off waiting, paid unread`,
-  retrying: `ready: ${START}, ship retrying`,
+  early: `delayed: ${START}, cool-off waiting, paid unread`,
+  retrying: `delayed: ${START}, ship retrying`,
   refunded: `failed: ${START}, ship failed, refund done`,
 };
 /** The event with which each job ends. No worker had read the notice of `noticed`. */

@@ -5,8 +5,8 @@ import { fanOut, type JobHandler, queue } from '../../../src/recipes/index.ts';
 const BOOKS = {
   finished: ['done', { done: 6, failed: 0 }],
   failed: ['failed', { done: 5, failed: 1 }],
-  scanned: ['ready', { done: 6, failed: 0 }],
-  unread: ['ready', { done: 0, failed: 0 }],
+  scanned: ['delayed', { done: 6, failed: 0 }],
+  unread: ['delayed', { done: 0, failed: 0 }],
   wide: ['ready', { done: 3, failed: 0 }],
 } as const;
 

@@ -7,8 +7,10 @@ export async function expectSteps(clerk: Clerk): Promise<void> {
   const orders = queue(clerk, 'orders');
   expect(await storyOf(orders, 'finished')).toBe('done: charge done, paid done, ship done');
   expect(await storyOf(orders, 'waiting')).toBe('delayed: charge done, paid waiting');
-  expect(await storyOf(orders, 'asleep')).toBe('ready: charge done, cool-off waiting, paid unread');
-  expect(await storyOf(orders, 'retrying')).toBe('ready: charge done, paid done, ship retrying');
+  expect(await storyOf(orders, 'asleep')).toBe(
+    'delayed: charge done, cool-off waiting, paid unread',
+  );
+  expect(await storyOf(orders, 'retrying')).toBe('delayed: charge done, paid done, ship retrying');
 
   const ran: string[] = [];
   const keys = new Map<string, string>();
