@@ -47,10 +47,10 @@ export function traitsOf(error: unknown): Traits {
   return TRAITS[error.code] ?? (ERRORS[error.code]?.retry === 'never' ? FAILURE : OUTAGE);
 }
 
-/** A queue refuses calls in this way only until an operator has finished an upgrade. */
+/** A queue refuses calls in this way only until an upgrade or a conversion has finished. */
 function awaitsUpgrade({ message, cause }: KvError): boolean {
-  const { oldWorker, lowLevel } = SEAL_REFUSALS;
-  if (message.includes(oldWorker) || message.includes(lowLevel)) return true;
+  const { oldWorker, lowLevel, unconverted } = SEAL_REFUSALS;
+  if ([oldWorker, lowLevel, unconverted].some((said) => message.includes(said))) return true;
   return hasCode(cause, 'INVALID_ARGUMENT') && awaitsUpgrade(cause);
 }
 

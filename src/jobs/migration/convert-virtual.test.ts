@@ -331,6 +331,44 @@ test('overdue jobs stay delayed until a worker comes, and then run', () =>
     expect(await end()).toBe('a');
   }));
 
+test('an idle worker gets an overdue job that another program has converted', () =>
+  withQueue(async ({ clerk, work, end }) => {
+    work(({ data }) => data);
+    await wait(2_000);
+    await store(clerk, old(later(5), 1, 'a'));
+    await convertQueue(clerk, new Keys('q'));
+    expect(await end()).toBe('a');
+  }));
+
+test('jobs that arrive by an import fail no running job, whose tx commits once', () =>
+  withQueue(async ({ clerk, jobs, work, end }) => {
+    await jobs.add('own', { id: 'a' });
+    work(
+      async ({ data, run }, { tx }) => {
+        if (data === 'own' && run === 1) await store(clerk, old('ready/', 1, 'b'));
+        tx.increment(`runs/${data}`);
+        return data;
+      },
+      { onError() {} },
+    );
+    await wait(30_000);
+    expect([await end(), await end('b'), await clerk.get('runs/own')]).toEqual(['own', 'b', '1']);
+  }));
+
+test('adds that wait for a dead old worker keep their order, and obey their signals', () =>
+  withQueue(async (scene) => {
+    const { clerk, jobs } = scene;
+    const { id: lease } = await clerk.leases.grant({ ttlMs: 10_000 });
+    await clerk.put('queue/q/worker/w', '{"v":1,"holder":"h:1"}', { lease });
+    const hasty = jobs
+      .add('hasty', { signal: AbortSignal.timeout(1_000) })
+      .catch(({ code }) => code);
+    const adds = [];
+    for (const n of [1, 2, 3]) adds.push(jobs.add(await wait(700, n), { group: 'g' }));
+    await Promise.all(adds);
+    expect([await hasty, await starts(scene)]).toEqual(['CANCELLED_NOT_APPLIED', [1, 2, 3]]);
+  }));
+
 test('a listener resumes from before the conversion, and gets no false change', () =>
   withQueue(async (scene) => {
     const { clerk } = scene;

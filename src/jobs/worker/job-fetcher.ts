@@ -11,6 +11,7 @@ import { eitherOf, queueResultOf, takeWhenReady } from '../../client/internal.ts
 import { sleep } from '../../io/index.ts';
 import { lostError } from '../../work/index.ts';
 import { type Located, locate, SECTIONS, storedEventOf, textIn } from '../format/index.ts';
+import { isUnconverted } from '../migration/index.ts';
 import { CallOrder } from '../producer/call-order.ts';
 import { waitAtMost } from '../records/changes.ts';
 import {
@@ -100,7 +101,12 @@ export class JobFetcher {
   async awaitOffer(slots: number, signal: AbortSignal): Promise<Take> {
     const { clerk, clock, options } = this.#context;
     const request = this.#requestFor({ slots, offerMs: OFFER_MS });
-    const outcome = await takeWhenReady(clerk, request, { signal });
+    const outcome = await takeWhenReady(clerk, request, { signal }).catch((error: unknown) => {
+      if (!isUnconverted(error)) throw error;
+      // An import has brought jobs. A plain take converts them.
+      this.mayHaveJobs = true;
+      return null;
+    });
     if (outcome === null) {
       // Only a take tells whether the pause has ended.
       this.mayHaveJobs ||= this.isPaused;
