@@ -49,7 +49,7 @@ export function explainUnconverted(keys: Keys, cause: KvError): KvError {
       "in its namespace, and start a worker of 0.10.0 on it, or run 'quorate queue convert'",
     stopWorkers:
       `it cannot be converted while ${other.what} has a worker of quorate 0.9.0 or older: ` +
-      'stop all such workers in this namespace',
+      'stop all such workers in this namespace, and wait for the leases of those that have died',
     upgrade: `this release's queues need a newer cluster: ${UPGRADE}`,
   }[step];
   return new KvError('INVALID_ARGUMENT', `${keys.what}: ${said}`, { cause });
