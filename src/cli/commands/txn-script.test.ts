@@ -49,7 +49,7 @@ describe('a transaction script', () => {
     });
   });
 
-  test('may leave out compares, what to do otherwise, or everything', () => {
+  test('may leave out any two paragraphs', () => {
     expect(parsed('\nput a b')).toEqual({
       compares: [],
       success: [{ put: 'a', value: 'b' }],
@@ -60,8 +60,19 @@ describe('a transaction script', () => {
       success: [],
       failure: [{ put: 'a', value: 'b' }],
     });
-    expect(parsed('')).toEqual({ compares: [], success: [], failure: [] });
+    expect(parsed('version(a) = 0\n\n\n')).toEqual({
+      compares: [{ key: 'a', is: 'equal', version: 0 }],
+      success: [],
+      failure: [],
+    });
   });
+
+  test.each(['', '\n\n\n', ' \t\r\n', '# put a b', '# if\n\n# then\n\n# else\n\n\n# end\n'])(
+    'is refused if it asks for nothing: %j',
+    (script) => {
+      expect(() => parseTxnScript(script)).toThrow('txn: the script is empty');
+    },
+  );
 
   test('understands escapes in double quotes, down to single bytes, and none in bare words', () => {
     expect(parsed('\nput "a\\"b\\\\" "\\n\\r\\t\\x00\\xff"\nput c\\n ""')).toMatchObject({

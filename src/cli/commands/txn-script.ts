@@ -15,7 +15,7 @@ import { spanOf } from './span.ts';
  *
  * A word is bare or in double quotes; in quotes \n \r \t \\ \" and \xNN (a byte) are understood.
  * Lines that begin with # are comments.
- * @throws CliError (usage) that names the line.
+ * @throws CliError (usage) that names the line, or says that the script is empty.
  */
 export function parseTxnScript(text: string): TxnRequest {
   const compares: Condition[] = [];
@@ -35,6 +35,9 @@ export function parseTxnScript(text: string): TxnRequest {
       throw usageError(`txn, line ${at + 1}: ${(error as Error).message}`);
     }
   });
+  // The program that should have written the script has probably failed.
+  if (compares.length + success.length + failure.length === 0)
+    throw usageError('txn: the script is empty: give at least one compare or request');
   return { compares, success, failure };
 }
 
