@@ -1,3 +1,4 @@
+import { METHODS } from 'node:http';
 import express from 'express';
 import { fastify } from 'fastify';
 import { expect, test } from 'vitest';
@@ -32,6 +33,24 @@ some.each([
   );
   expect(await clerk.get('orders')).toBe('2');
   expect((await clerk.range({ prefix: 'keys/' })).count).toBe(2);
+});
+
+some.each([
+  ['Express', (clerk: Clerk) => express().use(express.json(), expressOnce(clerk, options, order))],
+  ['Fastify', (clerk: Clerk) => fastify().all('/', fastifyOnce(clerk, options, order))],
+])('%s runs each QUERY, with or without a key', async (_, appOf) => {
+  const send = await serve(appOf(newClerk()));
+  for (const [at, key] of [null, 'a', 'a'].entries())
+    expect(`${(await send(key, { method: 'QUERY' })).body}`).toBe(`order ${at + 1}`);
+});
+
+test('only the safe methods need no key', async () => {
+  const safe = ['GET', 'HEAD', 'OPTIONS', 'TRACE', 'QUERY', 'PROPFIND', 'REPORT', 'SEARCH'];
+  const passed: string[] = [];
+  for (const method of METHODS)
+    if ('key' in (await taskOf('', { method, originalUrl: '/', headers: {} }, options)))
+      passed.push(method);
+  expect(passed).toEqual(safe.sort());
 });
 
 test.each([

@@ -62,7 +62,8 @@ const USER_ID: Rule = {
   accepts: (id) =>
     typeof id === 'string' ? !NO_ID.test(id) : typeof id === 'bigint' || Number.isSafeInteger(id),
 };
-const SAFE_METHODS = ['GET', 'HEAD', 'OPTIONS', 'TRACE'];
+/** The methods that IANA's registry marks as safe. The last three are WebDAV's. */
+const SAFE_METHODS = ['GET', 'HEAD', 'OPTIONS', 'TRACE', 'QUERY', 'PROPFIND', 'REPORT', 'SEARCH'];
 
 /** @throws KvError INVALID_ARGUMENT */
 export function checkHttpArguments<R>(
