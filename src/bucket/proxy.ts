@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises';
-import { type ClientRequest, request as requestPlain } from 'node:http';
-import { type RequestOptions, request as requestTls } from 'node:https';
+import http, { type ClientRequest, request as requestPlain } from 'node:http';
+import https, { type RequestOptions, request as requestTls } from 'node:https';
 import { BlockList, isIP, isIPv6 } from 'node:net';
 import { unescape as decoded } from 'node:querystring';
 import type { Duplex } from 'node:stream';
@@ -11,9 +11,14 @@ import { type Address, hostLookup } from '../io/index.ts';
 import { oneLine, withoutLogin } from '../lib/index.ts';
 import { pemText } from '../tls/index.ts';
 import { BucketError } from './bucket.ts';
-import type { Environment } from './s3-settings.ts';
+import type { Environment, S3Options } from './s3-settings.ts';
 
-/* The way to a store: through a proxy, and with a private authority. */
+/*
+ * The way to a store: through a proxy, and with a private authority.
+ *
+ * Node's agents can follow the proxy variables too, but their NO_PROXY knows no networks, and they
+ * do not limit the time of a handshake in a tunnel. So this file alone chooses the route.
+ */
 
 /** The proxy that HTTPS_PROXY, HTTP_PROXY and NO_PROXY give for a URL. Lower case wins. */
 export function proxyFor(target: string, environment: Environment): string | undefined {
@@ -84,6 +89,30 @@ interface Route {
 
 /** As in Node's default agent. Stores close idle connections soon after. */
 const IDLE_MS = 5_000;
+
+/** The proxy and the agent for all requests to one store. */
+export interface Way {
+  readonly proxy?: URL | null;
+  /** Default: Node's global agent, which an application may have configured. */
+  readonly agent?: http.Agent | undefined;
+}
+
+/** @throws BucketError for a wrong proxy. */
+export function wayTo(
+  url: string,
+  { proxy: given, caFile }: Pick<S3Options, 'proxy' | 'caFile'>,
+  silenceMs: number,
+): Way {
+  const isTls = new URL(url).protocol === 'https:';
+  // NODE_USE_ENV_PROXY gives the variables to the global agents, which would then choose again.
+  const { options } = (isTls ? https : http).globalAgent as { options?: http.AgentOptions };
+  const variables = options?.proxyEnv;
+  const proxy = proxyUrlOf(given ?? (variables && proxyFor(url, variables)));
+  if (!proxy && !variables && !(isTls && caFile)) return {};
+  if (isTls) return { proxy, agent: new SecureAgent({ proxyFor: () => proxy, caFile, silenceMs }) };
+  const { Agent: Direct } = proxy?.protocol === 'https:' ? https : http;
+  return { proxy, agent: new Direct({ keepAlive: true, timeout: IDLE_MS }) };
+}
 
 /** Opens and reuses TLS connections. */
 export class SecureAgent extends Agent {

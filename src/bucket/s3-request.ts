@@ -1,16 +1,11 @@
 import { createHash } from 'node:crypto';
-import {
-  type Agent,
-  type ClientRequest,
-  type IncomingHttpHeaders,
-  request as requestPlain,
-} from 'node:http';
+import { type ClientRequest, type IncomingHttpHeaders, request as requestPlain } from 'node:http';
 import { request as requestTls } from 'node:https';
 import { AwsV4Signer } from 'aws4fetch';
 import { hostLookup, onAbort } from '../io/index.ts';
 import { codeOf, EMPTY_BYTES, oneLine } from '../lib/index.ts';
 import { type BucketCall, BucketError, OBJECT_BYTES_MAX } from './bucket.ts';
-import { requestAtProxy } from './proxy.ts';
+import { requestAtProxy, type Way } from './proxy.ts';
 import type { S3Credentials } from './s3-settings.ts';
 
 export interface S3Request extends BucketCall {
@@ -26,14 +21,11 @@ export interface S3Response {
   readonly body: Buffer;
 }
 
-interface Sender {
+interface Sender extends Way {
   readonly credentials: S3Credentials;
   readonly region: string;
   /** The request fails if no byte moves for this long. */
   readonly silenceMs: number;
-  readonly proxy?: URL | null;
-  /** For `https`. It knows the proxy too. */
-  readonly agent?: Agent | undefined;
 }
 
 /** Codes of failed handshakes that no retry cures. */
@@ -87,10 +79,11 @@ function start(
   const { lookup } = hostLookup;
   if (url.protocol === 'https:')
     return requestTls(url, { method, headers, timeout, lookup, agent });
-  if (!proxy) return requestPlain(url, { method, headers, timeout, lookup });
+  if (!proxy) return requestPlain(url, { method, headers, timeout, lookup, agent });
   return requestAtProxy(proxy, {
     method,
     timeout,
+    agent,
     path: url.href,
     headers: { ...headers, host: url.host },
   });

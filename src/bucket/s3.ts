@@ -1,7 +1,7 @@
 import { backoffMs, sleep, systemClock } from '../io/index.ts';
 import { asError, equalBytes } from '../lib/index.ts';
 import { type Bucket, type BucketCall, BucketError, isListed } from './bucket.ts';
-import { proxyUrlOf, SecureAgent } from './proxy.ts';
+import { wayTo } from './proxy.ts';
 import { type S3Request, type S3Response, sendSigned } from './s3-request.ts';
 import { adviceFor, bodyOrNull, pageOf, provesUpload, refusesCredentials } from './s3-response.ts';
 import { headersOf, type S3Credentials, type S3Options, s3PlaceOf } from './s3-settings.ts';
@@ -30,7 +30,7 @@ export function s3Bucket(
 ): Bucket {
   const limits = { ...S3_LIMITS, ...changedLimits };
   const { url, prefix, region } = s3PlaceOf(location, options);
-  const send = senderOf(location, { ...options, region }, limits);
+  const send = senderOf(location, { ...options, region, url }, limits);
   const urlOf = (name: string) => `${url}/${(prefix + name).split('/').map(escaped).join('/')}`;
   const headers = headersOf(options);
   const ask = (method: 'GET' | 'DELETE', name: string, { signal }: BucketCall = {}) =>
@@ -98,15 +98,12 @@ function pathOf(location: string, name: string): string {
 /** Every request may be repeated, because a name always gets the same bytes. */
 function senderOf(
   location: string,
-  options: S3Options & { readonly region: string },
+  options: S3Options & { readonly region: string; readonly url: string },
   { attemptsMax, firstPauseMs, pauseMsMax, silenceMs, uploadBytesPerMs }: typeof S3_LIMITS,
 ): Send {
-  const { region, caFile } = options;
+  const { region, url } = options;
   const keys = new CredentialCache(location, options.credentials);
-  const proxy = proxyUrlOf(options.proxy);
-  // Otherwise Node's global agent serves, which an application may have configured.
-  const agent =
-    proxy || caFile ? new SecureAgent({ proxyFor: () => proxy, caFile, silenceMs }) : undefined;
+  const way = wayTo(url, options, silenceMs);
   let hasWorked = false;
   return async (name, request, read) => {
     for (let attempt = 1; ; attempt++) {
@@ -118,7 +115,7 @@ function senderOf(
         const credentials = await keys.read();
         const uploadMs = Math.floor((request.body?.length ?? 0) / uploadBytesPerMs);
         const patience = { silenceMs: silenceMs + uploadMs * 2 ** (attempt - 1) };
-        response = await sendSigned(request, { credentials, region, proxy, agent, ...patience });
+        response = await sendSigned(request, { credentials, region, ...way, ...patience });
         pauseMs = Math.max(pauseMs, 1_000 * Number(response.headers['retry-after']) || 0);
         const result = read(response);
         hasWorked = true;

@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import http from 'node:http';
 import { get } from 'node:https';
 import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { scratch } from '../backup/testing/rig.ts';
@@ -116,6 +117,54 @@ describe('the way to a store', () => {
     const [host, flags] = [`localhost:${proxy.port}`, { addressing: 'virtual' }] as const;
     await (await bucketAt(`http://${host}`, { HTTP_PROXY: proxy.url }, flags)).put('a', DATA);
     expect(proxy.calls).toMatchObject([{ key: 'a', headers: { host: `b.${host}` } }]);
+  });
+
+  describe('if Node follows the proxy variables too', () => {
+    /** Has the effect of NODE_USE_ENV_PROXY=1. */
+    const follow = (variables: Record<string, string>): void =>
+      onTestFinished(http.setGlobalProxyFromEnv(variables));
+
+    test('a request passes the proxy once', async () => {
+      const proxy = await mockStore();
+      const variables = { HTTP_PROXY: proxy.url };
+      follow(variables);
+      await (await bucketAt('http://127.0.0.1:1', variables)).put('a', DATA);
+      expect(proxy.calls).toMatchObject([{ key: 'a', headers: { host: '127.0.0.1:1' } }]);
+    });
+
+    test("NO_PROXY may name the store's network", async () => {
+      const [store, proxy] = [await mockStore(), await mockStore()];
+      const variables = { HTTP_PROXY: proxy.url, NO_PROXY: '127.0.0.0/8' };
+      follow(variables);
+      await (await bucketAt(store.url, variables)).put('a', DATA);
+      expect([store.calls.length, proxy.calls.length]).toEqual([1, 0]);
+    });
+
+    test('the same holds for a store with TLS', async () => {
+      const store = await mockStore(authority.issue());
+      const { place, tunnels } = await mockProxy(store.port, 403);
+      const variables = { HTTPS_PROXY: `http://${place}`, NO_PROXY: '127.0.0.0/8' };
+      follow(variables);
+      // A bundle would avoid the global agent anyway. The store's certificate shows the route.
+      await expect((await bucketAt(store.url, variables)).get('a')).rejects.toThrow(
+        'AWS_CA_BUNDLE',
+      );
+      expect(tunnels).toEqual([]);
+    });
+
+    test('a program that names no proxy gets that of Node', async () => {
+      const proxy = await mockStore();
+      follow({ HTTP_PROXY: proxy.url });
+      await (await bucketAt('http://127.0.0.1:1')).put('a', DATA);
+      expect(proxy.calls).toHaveLength(1);
+    });
+  });
+
+  test("without a proxy, the application's global agent serves", async () => {
+    const connected = vi.spyOn(http.globalAgent, 'createConnection');
+    onTestFinished(() => connected.mockRestore());
+    await (await bucketAt((await mockStore()).url)).put('a', DATA);
+    expect(connected).toHaveBeenCalledOnce();
   });
 
   test('a request gets its tunnel before the handshake of TLS begins', async () => {
