@@ -197,8 +197,8 @@ export class ClerkCore {
     const rest = sharedTimeLimit({ ...options, timeoutMs: patience.timeoutMs }, this.#clock);
     const opened = await answerTo(this.#open(patience));
     if (this.#session.lastSeqDoubt === 'collision') this.nameCheck.noteCollision(opened);
-    // A write that waited for this could lose its place in the order. After a failure, it asks.
-    await this.nameCheck.load(opened, rest())?.catch(asRefusal);
+    // A write that waited for this could lose its place in the order.
+    await this.nameCheck.begin(opened, rest());
     return opened;
   }
 
@@ -226,7 +226,7 @@ export class ClerkCore {
       const operation = fenced?.command(leased) ?? leased;
       written =
         seq === undefined
-          ? this.#enqueue({ what, operation, wantedSeq: null, isOfLock }, patience)
+          ? this.#writeNext({ what, operation, wantedSeq: null, isOfLock }, patience)
           : this.#writeAt(what, operation, seq, patience);
     } catch (error) {
       throw earlier === null ? error : errorOfRepeat(error, earlier);
@@ -468,6 +468,21 @@ export class ClerkCore {
     const [isStrict, wasApplied] = [this.#options.strictSeq, this.hasApplied(seq)];
     const first = { wasApplied, wasOther: this.#session.wasUsedByOther(seq, operation) };
     return await answerRepeat({ what, operation, place, isStrict, ...first, resolve }, answer);
+  }
+
+  /** Writes under the next seq. Locks and leases pass the check, so that they can be released. */
+  #writeNext(
+    request: Omit<Write, 'bytes' | 'call' | 'slot'>,
+    patience: Patience,
+  ): Promise<Written> {
+    const { what, isOfLock } = request;
+    const checking = isOfLock ? null : this.nameCheck.checkUnnumbered(what, patience);
+    if (checking === null) return this.#enqueue(request, patience);
+    const rest = sharedTimeLimit(patience, this.#clock);
+    return checking.then(() => {
+      this.#checkUsable(what, patience.signal);
+      return this.#enqueue(request, rest());
+    });
   }
 
   #enqueue(request: Omit<Write, 'bytes' | 'call' | 'slot'>, patience: Patience): Promise<Written> {

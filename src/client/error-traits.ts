@@ -17,6 +17,9 @@ const OUTAGE: Traits = { blame: 'store', retry: 'later' };
 const LOSS: Traits = { blame: 'lease', retry: 'entry' };
 const FAILURE: Traits = { blame: 'work', retry: 'never' };
 
+/** Marks a SESSION_LOST_UNKNOWN that each later write of the clerk gets too. */
+export const RELIES_ON_LAST_SEQ = 'the lastSeq that this program has read omits the earlier writes';
+
 /** Any other code is an outage if the clerk retries it, and a failure otherwise. */
 const TRAITS: Partial<Record<ErrorCode, Traits>> = {
   DEADLINE_NOT_APPLIED: OUTAGE,
@@ -44,6 +47,8 @@ export function traitsOf(error: unknown): Traits {
   // The caller's own `waitMs` has ended a wait for a lock.
   if (error.code === 'DEADLINE_NOT_APPLIED' && hasCode(error.cause, 'CONFLICT')) return FAILURE;
   if (error.code === 'INVALID_ARGUMENT' && awaitsUpgrade(error)) return OUTAGE;
+  if (error.code === 'SESSION_LOST_UNKNOWN' && error.message.includes(RELIES_ON_LAST_SEQ))
+    return FAILURE;
   return TRAITS[error.code] ?? (ERRORS[error.code]?.retry === 'never' ? FAILURE : OUTAGE);
 }
 

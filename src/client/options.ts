@@ -58,7 +58,10 @@ export interface ClerkOptions<D extends ValueAs = 'text'> {
    * never ran. Turn it off if a repeat may differ, such as by a timestamp. Default: true.
    */
   readonly strictSeq?: boolean;
-  /** Refuse numbered writes if the session's name has expired before. Default: true. */
+  /**
+   * If the session's name has expired before, refuse numbered writes, and the other writes once the
+   * program has read `session.lastSeq`. Default: true.
+   */
   readonly refuseExpiredSession?: boolean;
   /** Timeout of calls that set none, in milliseconds. Default: 5000. */
   readonly requestTimeoutMs?: number;

@@ -71,7 +71,7 @@ test('a job without numbers may reuse its expired name, also with a lock', async
   const world = new MachineWorld();
   for (const week of [1, 2, 3]) {
     const clerk = await world.clerk({ session: 'weekly', sessionTtlMs: 2_000 });
-    expect(clerk.session?.lastSeq).toBe(0);
+    expect(clerk.session?.resumed).toBe(false);
     const { value } = await world.run(withLock(clerk, 'lock', () => clerk.increment('reports')));
     expect(value).toBe(week);
     await world.run(clerk.close());

@@ -1,4 +1,8 @@
-import { expect, test } from 'vitest';
+import { inspect } from 'node:util';
+import { pino } from 'pino';
+import { describe, expect, test } from 'vitest';
+import { batch, once, queue, whileLeader, withLock } from '../../recipes/index.ts';
+import { BatchWorld } from '../../recipes/testing/batch-world.ts';
 import type { Clerk } from '../clerk.ts';
 import { MachineWorld } from '../testing/machine-world.ts';
 
@@ -66,4 +70,97 @@ test('a clerk that outlives its session does not begin its numbers again', async
   await world.clock.advanceAsync(7_000);
   for (const _try of [1, 2]) expect((await world.refusal(pay())).outcome).toBe('unknown');
   expect(await world.run(clerk.get('paid'))).toBe('1');
+});
+
+describe('a program that goes on at lastSeq', () => {
+  const OPTIONS = { ...NAMED, sessionTtlMs: 2_000 };
+
+  /** A first run has paid "ab", and ended `pauseMs` ago. */
+  async function afterFirstRun(pauseMs = 7_000): Promise<BatchWorld> {
+    const world = new BatchWorld();
+    const first = await world.clerk(OPTIONS);
+    await world.run(pay(first, 'ab'));
+    await world.run(first.close());
+    await world.clock.advanceAsync(pauseMs);
+    return world;
+  }
+
+  const pay = (clerk: Clerk, items: string) =>
+    Promise.all([...items].map((item) => clerk.append('paid', item)));
+  const goOn = (clerk: Clerk) => pay(clerk, 'abcd'.slice(clerk.session?.lastSeq));
+
+  test('finishes while its session lives', async () => {
+    const world = await afterFirstRun(0);
+    const clerk = await world.clerk(OPTIONS);
+    await world.run(goOn(clerk));
+    expect(await world.run(clerk.get('paid'))).toBe('abcd');
+  });
+
+  test('pays nothing again under an expired name, however often it starts', async () => {
+    const world = await afterFirstRun();
+    for (const _start of [1, 2]) {
+      const clerk = await world.clerk(OPTIONS);
+      await world.run(clerk.put('started', ''));
+      expect(await world.refusal(goOn(clerk.within('')))).toMatchObject({
+        code: 'SESSION_LOST_UNKNOWN',
+        message: expect.stringContaining('refuseExpiredSession: false'),
+      });
+      expect(await world.run(clerk.get('paid'))).toBe('ab');
+    }
+  });
+
+  test.each([
+    [0, 'abcd'],
+    [7_000, 'ab'],
+  ])('asks again if the first lookup fails after a pause of %i ms', async (pauseMs, paid) => {
+    const world = await afterFirstRun(pauseMs);
+    world.cluster.fate = ({ type }) => (type === 'query' ? { code: 'PERMISSION_DENIED' } : 'serve');
+    const clerk = await world.clerk(OPTIONS);
+    world.cluster.fate = () => 'serve';
+    await world.run(Promise.allSettled([goOn(clerk)]));
+    expect(await world.run(clerk.get('paid'))).toBe(paid);
+  });
+
+  test.each<[string, (clerk: Clerk) => Promise<unknown>]>([
+    ['update', (clerk) => clerk.update('k', () => '')],
+    ['once', (clerk) => once(clerk, 'o', ({ tx }) => tx.put('k', ''))],
+    ['batch', (clerk) => batch(clerk, 'b', [1], (_, tx) => tx.put('k', ''))],
+    ['add', (clerk) => queue(clerk, 'q').add('')],
+    ['a worker', (clerk) => queue(clerk, 'q').work(() => {})],
+    ['withLock', (clerk) => withLock(clerk, 'lock', () => clerk.put('k', ''))],
+    ['whileLeader', (clerk) => whileLeader(clerk, 'lock', () => clerk.put('k', ''))],
+  ])('gets the refusal from %s too, and keeps no lock', async (_, write) => {
+    const world = await afterFirstRun();
+    const clerk = await world.clerk(OPTIONS);
+    expect(clerk.session?.lastSeq).toBe(0);
+    expect(await world.run(write(clerk).catch(String))).toContain('has expired before');
+    expect((await world.run(clerk.range({ prefix: 'lock/' }))).count).toBe(0);
+  });
+
+  test('may begin anew with refuseExpiredSession: false', async () => {
+    const world = await afterFirstRun();
+    const clerk = await world.clerk({ ...OPTIONS, refuseExpiredSession: false });
+    await world.run(goOn(clerk));
+    expect(await world.run(clerk.get('paid'))).toBe('ababcd');
+  });
+
+  test('differs from a weekly job, which only logs its session', async () => {
+    const world = await afterFirstRun();
+    const clerk = await world.clerk(OPTIONS);
+    const { session } = clerk;
+    const lines = [inspect(session), JSON.stringify(session), inspect({ ...session })];
+    const log = pino({}, { write: (line) => lines.push(line) });
+    log.info(session);
+    log.info({ session });
+    lines.push(inspect(structuredClone(session)));
+    expect(lines.filter((line) => /lastSeq"?: ?0/.test(line))).toHaveLength(6);
+    expect([session?.name, session?.resumed, clerk.session === session]).toEqual([
+      's',
+      false,
+      true,
+    ]);
+    await world.run(pay(clerk, 'ab'));
+    expect(await world.run(clerk.get('paid'))).toBe('abab');
+    expect((await world.refusal(goOn(clerk))).code).toBe('SESSION_LOST_UNKNOWN');
+  });
 });

@@ -1,9 +1,12 @@
 import { type CommandPlace, isForgotten, KvError } from '../../api/index.ts';
 import type { Core } from '../core.ts';
+import { asRefusal, RELIES_ON_LAST_SEQ } from '../error-traits.ts';
 import { inDoubt } from '../in-doubt.ts';
 import { CLERK_LIMITS } from '../limits.ts';
 import type { CallOptions, CheckedOptions } from '../options.ts';
+import type { Patience } from './call.ts';
 import type { OpenedSession } from './opening.ts';
+import { noticingLastSeq } from './shown-session.ts';
 
 /* Checks of writes that the caller numbers. Such a write may repeat one that has run. */
 
@@ -39,6 +42,8 @@ interface Past {
  * Refuses numbered writes that may run twice, or that pass over others. The name of an expired
  * session opens a new one, whose numbers begin at 1 again. And `lastSeq` also counts refused writes
  * and those of locks, so a loop that goes on there can skip writes that never ran.
+ *
+ * A program that reads the `lastSeq` of an expired name counts its writes too, even without `seq`.
  */
 export class NameCheck {
   readonly #core: Pick<Core, 'ask'>;
@@ -51,6 +56,10 @@ export class NameCheck {
   #collision: OpenedSession | null = null;
   #past: Past | null = null;
   #loading: Promise<void> | null = null;
+  /** The session of `connect`, unless its `lastSeq` is known to count all writes of its name. */
+  #doubted: { readonly session: OpenedSession; readonly shown: OpenedSession } | null = null;
+  /** The same session, once the application has read its `lastSeq`. */
+  #reliedOn: OpenedSession | null = null;
 
   constructor(core: Pick<Core, 'ask'>, options: CheckedOptions) {
     this.#core = core;
@@ -63,10 +72,21 @@ export class NameCheck {
     if (this.#options.strictSeq) this.#collision = session;
   }
 
+  /** Takes the session of `connect`. If the lookup fails, a write that needs it asks again. */
+  async begin(session: OpenedSession, options: CallOptions): Promise<void> {
+    await this.load(session, options)?.catch(asRefusal);
+    if (!this.#options.refuseExpiredSession || this.#past?.expiry === null) return;
+    const shown = noticingLastSeq(session, () => {
+      this.#reliedOn = session;
+    });
+    this.#doubted = { session, shown };
+  }
+
   /** The session for the application. A loop may skip all its writes, so `lastSeq` throws. */
   show(session: OpenedSession | null): OpenedSession | null {
     this.#isShown = true;
-    if (session === null || session !== this.#collision) return session;
+    if (session === null || session !== this.#collision)
+      return session === this.#doubted?.session ? this.#doubted.shown : session;
     const get = (): never => {
       throw collisionError(session);
     };
@@ -101,6 +121,31 @@ export class NameCheck {
       throw new KvError('SESSION_LOST_UNKNOWN', `${subject} ${said}: ${advice}`);
     }
     this.#past.passedSeq = null;
+  }
+
+  /**
+   * Checks a write without a seq. Null if it may be sent now; otherwise it must await the lookup.
+   * @throws KvError SESSION_LOST_UNKNOWN if the program has read the `lastSeq` of an expired name.
+   */
+  checkUnnumbered(what: string, { timeoutMs, signal }: Patience): Promise<void> | null {
+    const session = this.#reliedOn;
+    if (session === null) return null;
+    const expect = (): void => this.#expectCounted(what, session);
+    const options = { timeoutMs, ...(signal && { signal }) };
+    if (this.#past === null) return this.load(session, options)?.then(expect) ?? null;
+    expect();
+    return null;
+  }
+
+  #expectCounted(what: string, session: OpenedSession): void {
+    const expiry = this.#past?.expiry ?? null;
+    if (expiry === null) return;
+    const name = JSON.stringify(session.name);
+    const said = `session ${name} has expired before, and ${RELIES_ON_LAST_SEQ}`;
+    const advice =
+      'read the keys, and go on under a new name with a longer sessionTtlMs; ' +
+      'if each run begins anew, set refuseExpiredSession: false';
+    throw new KvError('SESSION_LOST_UNKNOWN', `${what}: ${said}: ${advice}`, { cause: expiry });
   }
 
   async #ask(session: OpenedSession, options: CallOptions): Promise<void> {

@@ -23,7 +23,10 @@ export interface OpenedSession {
   readonly incarnation: number;
   /** It existed before. */
   readonly resumed: boolean;
-  /** The last command that was executed before this clerk opened it; 0 for none. */
+  /**
+   * The last command that was executed before this clerk opened it; 0 for none. If the name has
+   * expired before, the clerk refuses writes once you have read this.
+   */
   readonly lastSeq: number;
   /** How `lastSeq` ended; null when there is none or its answer was acknowledged. */
   readonly lastAnswer: Resolution | null;
