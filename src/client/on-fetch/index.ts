@@ -7,15 +7,18 @@
  *   post.ts      one POST and its frames
  *   failures.ts  explains answers that do not come from a member
  *   caller-context.ts  keeps a caller's async context away from `fetch`
+ *   http2-connections.ts  closes the dead connections that Node's `fetch` would keep
  *   workerd.ts   the rules of Cloudflare's runtime
  */
 import { decodeStatus, type KvError, type MemberStatus } from '../../api/index.ts';
 import type { ChannelFactory } from '../connection/channel.ts';
 import type { Endpoint } from '../connection/endpoint.ts';
 import { FetchChannel } from './channel.ts';
+import { noteConnections } from './http2-connections.ts';
 import { type FetchIo, ProxyClient } from './proxy.ts';
 
 export function fetchChannels(io: FetchIo): ChannelFactory {
+  if (io.isWorker !== true) noteConnections();
   const proxies = new WeakMap<Endpoint, ProxyClient>();
   const proxyAt = (endpoint: Endpoint): ProxyClient => {
     const proxy = proxies.get(endpoint) ?? new ProxyClient(endpoint, io);

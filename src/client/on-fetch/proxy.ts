@@ -14,6 +14,7 @@ import type { LoginCall } from '../connection/grpc-connection.ts';
 import { decoded, type MemberIo, withToken } from '../connection/member-call.ts';
 import { CLERK_LIMITS } from '../limits.ts';
 import { errorOf, type Failure } from './failures.ts';
+import { closeDeadConnections } from './http2-connections.ts';
 import { FETCH_LIMITS } from './limits.ts';
 import { CANCELLED, type Fetch, type Post, send } from './post.ts';
 
@@ -111,6 +112,9 @@ export class ProxyClient {
     const early = this.isWorker && waitMs > 0 ? `&${FETCH_EARLY_HELLO}` : '';
     const url = this.#url + route + (cluster === undefined ? '' : queryOf(cluster) + early);
     const failure = await send({ ...sending, url, token, allowedMs }, this.#io);
+    // A clerk that serves one request may be closed before any of its POSTs counts as silent.
+    const isUnanswered = failure?.type === 'silence' || (failure === CANCELLED && waitMs === 0);
+    if (isUnanswered) closeDeadConnections(clock);
     if (failure?.type === 'silence') {
       for (const key of keys) this.#silences.set(key, silences + 1);
       if (size === 'large') this.#linkBytesMax = Math.max(smallBytesMax, body.length >> 2);
