@@ -9,12 +9,12 @@ import {
   type LeasedKey,
   leaseTtlOf,
   newFence,
+  runBehind,
   traitsOf,
   wasUsed,
 } from '../client/internal.ts';
 import { processName, simulator, sleep } from '../io/index.ts';
 import {
-  behind,
   check,
   checkOptions,
   contextOf,
@@ -93,7 +93,7 @@ async function acquireAndHold<T, D extends ValueAs>(
   let own: Hold | undefined;
   const run = (hold: Hold): Promise<T> => {
     own = hold;
-    return behind(fence, () => work(heldOf<D>(context, hold)));
+    return runBehind(fence, () => work(heldOf<D>(context, hold)));
   };
   const result = await inScope({ what, key, isShared: permits > 1 }, () =>
     holding(context, key, { what, signal, graceMs }, run),
@@ -135,14 +135,19 @@ export async function whileLeader<D extends AnyFormat = 'text'>(
   checkOptions('whileLeader', options, { ...HOLD_RULES, value: STRING });
   const watched = simulator().watched('whileLeader', work);
   const term = (hold: Hold, key: LeasedKey): Promise<unknown> => {
-    const fence = fenceOf(context, `leadership of ${JSON.stringify(name)}`, key);
-    return behind(fence, () => watched(heldOf<D>(context, hold)));
+    const fence = fenceOf(context, `leadership of ${JSON.stringify(name)}`, key, name);
+    return runBehind(fence, () => watched(heldOf<D>(context, hold)));
   };
   await lead(context, name, term, options);
 }
 
-function fenceOf({ clerk, core }: RecipeContext, what: string, key: LeasedKey): Fence {
-  return newFence(what, key, { prefix: clerk.prefix, waiters: core.waiters });
+function fenceOf(
+  { clerk, core }: RecipeContext,
+  what: string,
+  key: LeasedKey,
+  election?: string,
+): Fence {
+  return newFence(what, key, { prefix: clerk.prefix, waiters: core.waiters }, election);
 }
 
 /** `whileLeader` for arguments that are already checked. */

@@ -3,7 +3,6 @@ import type { Condition, Lease, Transaction, ValueAs } from '../client/index.ts'
 import {
   COMMITS_UNTIL,
   eitherOf,
-  type Fence,
   fencedIf,
   Grace,
   hasCode,
@@ -12,7 +11,6 @@ import {
   noteHolder,
   ON_NO_SPACE,
   placeIn,
-  runBehind,
   runInScope,
   type Scope,
   type Stop,
@@ -280,15 +278,6 @@ function fencedBy(
         traitsOf(error).retry === 'request' ? fenced(...given) : Promise.reject(error),
       )
       .catch((error) => Promise.reject(explained(error, signal)));
-}
-
-/** Runs the application's work, whose writes with the same clerk then carry the fence. */
-export async function behind<T>(fence: Fence, work: () => T | Promise<T>): Promise<T> {
-  try {
-    return await runBehind(fence, work);
-  } finally {
-    fence.isOpen = false;
-  }
 }
 
 /** Runs `hold` so that the steps and sleeps inside it know of it. See `Scope`. */

@@ -34,7 +34,6 @@ export { contextOf, perClerk, type RecipeContext } from './context.ts';
 export { type DueTimes, everyFrom, latestDue, parseCron } from './due-times.ts';
 export { hasCode, messageOf, unknownInternals, warn, whenThereIsRoom } from './failures.ts';
 export {
-  behind,
   type Held,
   HOLD_RULES,
   HOLDER_RULES,

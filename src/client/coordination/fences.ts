@@ -27,6 +27,9 @@ import type { Waiters } from './waiters.ts';
 export const NEEDS_FENCE: unique symbol = Symbol.for('quorate.needsFence');
 
 const LOST = 'its work has lost the';
+const HAS_ENDED =
+  'that work has ended, but its timers and sockets stay tied to it: ' +
+  'open shared connections outside the work';
 
 /** `isNeeded` is asked when the write is sent. */
 export function fencedIf<T extends object>(isNeeded: () => boolean, options: T): T {
@@ -45,15 +48,19 @@ export function isFenceLoss(error: unknown): boolean {
 
 type KeyWrite = Extract<Operation, { type: 'put' | 'append' | 'delete' | 'txn' }>;
 
+/** `electionName` is given for a term of `whileLeader`. */
 export function newFence(
   what: string,
   key: HeldKey,
   { prefix, waiters }: { readonly prefix: Uint8Array; readonly waiters: Waiters },
+  electionName?: string,
 ): Fence {
   const range = singleKey(concatBytes([prefix, utf8Bytes(key.key)]));
   const operand = { target: 'createRevision', value: key.token } as const;
   const compare: Compare = { range, relation: 'equal', operand };
-  return { what, key, clerk: waiters.turns, compare, isOpen: true, writes: 0 };
+  const election =
+    electionName === undefined ? null : concatBytes([prefix, utf8Bytes(electionName)]).join();
+  return { what, key, clerk: waiters.turns, compare, election, isOpen: true, writes: 0 };
 }
 
 /** The most conditions that the fences add to a transaction of the running code. */
@@ -153,6 +160,7 @@ function isCheckedBy(write: KeyWrite, fence: Compare): boolean {
 function lostError(what: string, fences: readonly Fence[]): KvError {
   const lost = fences.find(({ key }) => key.loss !== null);
   const names = lost?.what ?? fences.map((fence) => fence.what).join(' or ');
-  const said = `${what}: ${LOST} ${names}, not applied`;
+  const advice = lost?.isOpen === false ? `; ${HAS_ENDED}` : '';
+  const said = `${what}: ${LOST} ${names}, not applied${advice}`;
   return new KvError('LEASE_LOST', said, { cause: lost?.key.loss });
 }

@@ -49,6 +49,8 @@ export interface Fence {
   /** All views of one clerk have the same object here. */
   readonly clerk: object;
   readonly compare: Compare;
+  /** Only for a term of `whileLeader`. All terms of one election have the same text here. */
+  readonly election: string | null;
   /** False once the work has ended. */
   isOpen: boolean;
   /** Its writes that have run, or may have run. */
@@ -65,6 +67,8 @@ const OUTSIDE: Context = { scopes: [], fences: [] };
 const storage = new AsyncLocalStorage<Context>();
 const scoped = new WeakSet<object>();
 const locks = new WeakMap<object, Entered>();
+/** The latest term whose work still runs, by `Fence.clerk` and `Fence.election`. */
+const terms = new WeakMap<object, Map<string, Fence>>();
 /** It stays 0 in a process without jobs. */
 let serial = 0;
 
@@ -84,15 +88,21 @@ export function runInScope<T>(scope: Scope, work: () => T): T {
 }
 
 /**
+ * Runs the application's work, whose writes with the same clerk then carry the fence.
+ *
  * The new hold drops the fences of work that has ended. Otherwise one loss would stop every later
  * turn of a loop whose work plans the next turn.
  */
-export function runBehind<T>(fence: Fence, work: () => T): T {
-  const outer = enclosingFences().filter(({ isOpen }) => isOpen);
-  return storage.run(
-    { scopes: openScopes(), fences: [...outer, fence], owner: currentOwner() },
-    work,
-  );
+export async function runBehind<T>(fence: Fence, work: () => T | Promise<T>): Promise<T> {
+  const { clerk, election } = fence;
+  const fences = [...enclosingFences().filter(({ isOpen }) => isOpen), fence];
+  if (election !== null) terms.set(clerk, (terms.get(clerk) ?? new Map()).set(election, fence));
+  try {
+    return await storage.run({ scopes: openScopes(), fences, owner: currentOwner() }, work);
+  } finally {
+    fence.isOpen = false;
+    if (election !== null && runningTermOf(fence) === fence) terms.get(clerk)?.delete(election);
+  }
 }
 
 /** Runs a job's handler. */
@@ -112,13 +122,33 @@ export function runOutside<T>(work: () => T): T {
 
 /** The result runs later work behind the fences of this call, whoever starts that work. */
 export function keepFences(): <T>(work: () => T) => T {
-  const fences = enclosingFences();
+  const fences = inheritedFences();
   return (work) =>
     fences.some(isInForce) ? storage.run({ scopes: [], fences }, work) : runOutside(work);
 }
 
-/** Outermost first. The fence of a lost key outlasts its work, because parts of that may go on. */
+/**
+ * The fences that a write of the running code must carry, outermost first.
+ *
+ * A socket keeps the context of the code that has opened it. So a running term of `whileLeader`
+ * stands in for an earlier one whose work has ended. That does not hold for locks, because the
+ * leftover work of one request would then write under the hold of another.
+ */
 export function enclosingFences(): readonly Fence[] {
+  const fences = inheritedFences();
+  if (fences.every(({ isOpen }) => isOpen)) return fences;
+  return fences.map((fence) => (fence.isOpen ? fence : (runningTermOf(fence) ?? fence)));
+}
+
+function runningTermOf({ clerk, election }: Fence): Fence | undefined {
+  return election === null ? undefined : terms.get(clerk)?.get(election);
+}
+
+/**
+ * The fence of a lost key outlasts its work, because parts of that may go on. Contexts pass it on
+ * in place of a term that stands in for it, since the release of that term must not free the code.
+ */
+function inheritedFences(): readonly Fence[] {
   const { fences } = storage.getStore() ?? OUTSIDE;
   return fences.every(isInForce) ? fences : fences.filter(isInForce);
 }
@@ -135,7 +165,7 @@ export function hasOwnScope(key: object): boolean {
 /** The keys of the recipes whose work has started the running code. */
 export function enclosingKeys(): HeldKey[] {
   const keys = openScopes().flatMap(({ scope, mayLeak }) => (mayLeak ? [] : (scope.key ?? [])));
-  return [...keys, ...enclosingFences().map(({ key }) => key)];
+  return [...keys, ...inheritedFences().map(({ key }) => key)];
 }
 
 /** Covers the rest of the function that calls `clerk.lock`. Call this before the first `await`. */
@@ -176,7 +206,7 @@ export function abandonScope(scope: Scope): void {
 }
 
 function contextWith(entered: Entered): Context {
-  return { scopes: [...openScopes(), entered], fences: enclosingFences(), owner: currentOwner() };
+  return { scopes: [...openScopes(), entered], fences: inheritedFences(), owner: currentOwner() };
 }
 
 function openScopes(): Entered[] {
