@@ -8,5 +8,5 @@ syncBuiltinESMExports();
 Error.stackTraceLimit = 0;
 // Every stored due time has then passed on the day of a test.
 const { now } = Date;
-const shiftMs = Date.UTC(2020, 0) - now();
+const shiftMs = Date.UTC(2020, 0) - Number(process.env['RECORDING_START_MS'] ?? now());
 Date.now = () => now() + shiftMs;

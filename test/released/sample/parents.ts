@@ -5,8 +5,8 @@ import { fanOut, type JobHandler, queue } from '../../../src/recipes/index.ts';
 const BOOKS = {
   finished: ['done', { done: 6, failed: 0 }],
   failed: ['failed', { done: 5, failed: 1 }],
-  scanned: ['delayed', { done: 6, failed: 0 }],
-  unread: ['delayed', { done: 0, failed: 0 }],
+  scanned: ['overdue', { done: 6, failed: 0 }],
+  unread: ['overdue', { done: 0, failed: 0 }],
   wide: ['ready', { done: 3, failed: 0 }],
 } as const;
 
@@ -21,12 +21,15 @@ const scan: JobHandler = async ({ id }, run) => {
 const vote: JobHandler = (_, { waitFor }) => Promise.all(upTo(32).map((n) => waitFor(`vote-${n}`)));
 
 /** Expects the jobs that fill-parents.js left, and finishes them. Its leases have ended. */
-export async function expectParents(clerk: Clerk): Promise<void> {
+export async function expectParents(clerk: Clerk, overdue: string): Promise<void> {
   const books = queue(clerk, 'scans');
   for (const [id, [state, ends]] of Object.entries(BOOKS)) {
+    await expect
+      .poll(async () => (await books.inspect(id))?.state)
+      .toBe(state === 'overdue' ? overdue : state);
     const job = await books.inspect(id);
     const children = job?.timeline.find(({ name }) => name === 'scan/all')?.children;
-    expect([id, job?.state, children]).toEqual([id, state, { total: 6, ...ends }]);
+    expect([id, children]).toEqual([id, { total: 6, ...ends }]);
   }
   expect(await books.retry('failed')).toBe(true);
   await Promise.all(upTo(28).map((n) => books.send('idle', `vote-${n + 4}`, n + 4)));

@@ -14,6 +14,11 @@ const folder = resolve(process.argv[2]);
 const cwd = mkdtempSync(join(tmpdir(), 'quorate-sample-'));
 const [client, peer] = (await findFreePorts(2)).map((port) => `http://127.0.0.1:${port}`);
 const signal = AbortSignal.timeout(180_000);
+const ON_ONE_CLOCK = {
+  cwd,
+  env: { RECORDING_START_MS: String(Date.now()) },
+  execArgv: [`--import=${import.meta.resolve('./fixed-host.js')}`],
+};
 /** @type {ReturnType<typeof start>[]} */
 const started = [];
 
@@ -58,7 +63,7 @@ function hasLog(archive) {
 
 /** @param {string} script @param {string[]} args */
 function start(script, ...args) {
-  const child = fork(fileURLToPath(new URL(script, import.meta.url)), args, { cwd, env: {} });
+  const child = fork(fileURLToPath(new URL(script, import.meta.url)), args, ON_ONE_CLOCK);
   const exited = once(child, 'exit');
   /** @param {'ready' | 0} wanted A message, or an exit code. */
   const expect = async (wanted) => {

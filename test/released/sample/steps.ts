@@ -2,15 +2,20 @@ import { expect } from 'vitest';
 import type { Clerk } from '../../../src/client/index.ts';
 import { type JobHandler, type Queue, queue } from '../../../src/recipes/index.ts';
 
-/** Expects the jobs that fill-steps.js left, and finishes them. Their worker's lease has ended. */
-export async function expectSteps(clerk: Clerk): Promise<void> {
+/**
+ * Expects the jobs that fill-steps.js left, and finishes them. Their worker's lease has ended.
+ * `overdue` is the state of a job whose time has come.
+ */
+export async function expectSteps(clerk: Clerk, overdue: string): Promise<void> {
   const orders = queue(clerk, 'orders');
   expect(await storyOf(orders, 'finished')).toBe('done: charge done, paid done, ship done');
   expect(await storyOf(orders, 'waiting')).toBe('delayed: charge done, paid waiting');
-  expect(await storyOf(orders, 'asleep')).toBe(
-    'delayed: charge done, cool-off waiting, paid unread',
+  await expect
+    .poll(() => storyOf(orders, 'asleep'))
+    .toBe(`${overdue}: charge done, cool-off waiting, paid unread`);
+  expect(await storyOf(orders, 'retrying')).toBe(
+    `${overdue}: charge done, paid done, ship retrying`,
   );
-  expect(await storyOf(orders, 'retrying')).toBe('delayed: charge done, paid done, ship retrying');
 
   const ran: string[] = [];
   const keys = new Map<string, string>();

@@ -42,8 +42,10 @@ export function storedSample(url: string): Stored {
     await expectSample(server, copy);
     if (level < 5) return;
     await using clerk = await server.clerk();
-    await expectSteps(clerk);
-    if (level >= 6) await expectParents(clerk);
+    // A converted or imported queue wakes no job before its first worker comes.
+    const overdue = level < 8 || !copy.hasHistory ? 'delayed' : 'ready';
+    await expectSteps(clerk, overdue);
+    if (level >= 6) await expectParents(clerk, overdue);
     if (at <= RELEASES.findIndex(({ version }) => version === '0.7.0')) return;
     await expectRaces(clerk);
     await expectMigrations(clerk, copy.hasHistory);
