@@ -81,7 +81,7 @@ export const CAMPAIGNS = [
     files: [
       ...src('api checker kv'),
       ...tests('src', 'api/codec bbolt/reader grpc/fuzz.slow lib/int-map'),
-      ...tests('src/kv', 'counts fuzz model pauses read-cost sessions/histories'),
+      ...tests('src/kv', 'chunks counts fuzz model pauses read-cost sessions/histories'),
       ...tests('src/kv/compaction', 'sweep'),
       ...tests('src/kv/queues', 'fuzz'),
       ...tests('src/kv/access', 'guard-cost permissions'),

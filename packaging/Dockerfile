@@ -1,4 +1,4 @@
-# From the root of a checkout: docker build -f packaging/Dockerfile -t quorate:0.10.0 .
+# From the root of a checkout: docker build -f packaging/Dockerfile -t quorate:0.11.0 .
 FROM node:26-slim AS build
 WORKDIR /source
 COPY . .

@@ -35,7 +35,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: backup
-          image: "quorate:0.10.0"
+          image: "quorate:0.11.0"
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

@@ -131,7 +131,7 @@ spec:
                     app.kubernetes.io/component: member
       containers:
         - name: quorate
-          image: "quorate:0.10.0"
+          image: "quorate:0.11.0"
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

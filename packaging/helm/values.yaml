@@ -14,7 +14,7 @@ podLabels: {}
 podAnnotations: {}
 
 # The container image. Build it with packaging/Dockerfile.
-image: quorate:0.10.0
+image: quorate:0.11.0
 # Secrets for the image's registry, each as `{ name: SECRET }`.
 imagePullSecrets: []
 # The number of members: 0, or from `founders` to 9.

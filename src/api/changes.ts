@@ -16,6 +16,8 @@ export interface ChangesRequest {
   readonly range: KeyRange;
   /** Include each key's previous version. */
   readonly prevKv: boolean;
+  /** Default: true. If it returns false, the key's events may have empty values. */
+  readonly needsValue?: (key: Uint8Array) => boolean;
   /** Changes to scan, ≥ 1. The last revision may exceed this. */
   readonly changesMax: number;
   /** Key and value bytes in the page. The last revision may exceed this too. */

@@ -56,6 +56,9 @@ async function record(): Promise<void> {
     },
   );
   await Promise.all([clerk.append('a', '!'), clerk.increment('n'), clerk.put('gone', '')]);
+  for (const bytes of [2_000, 10, 3_000]) {
+    for (const key of ['a', 'gone']) await clerk.append(key, 'x'.repeat(bytes));
+  }
   await expect.poll(() => clerk.get('brief')).toBeNull();
   await addBase(options);
   await members.stop('m1');

@@ -7,8 +7,17 @@ import {
   type RevisionGap,
 } from '../api/index.ts';
 import { EMPTY_BYTES } from '../lib/index.ts';
+import { joinChunks } from './chunks.ts';
 import { changeAt } from './mvcc-past.ts';
-import { type Change, type ChangedTo, changeIdOf, changeKey, readChange } from './rows.ts';
+import {
+  type Change,
+  type ChangedTo,
+  changeIdOf,
+  changeKey,
+  isChunked,
+  readChange,
+  type StoredValue,
+} from './rows.ts';
 import type { Tables } from './tables.ts';
 
 /** A revision is large if it exceeds this many pages. It then starts a page of its own. */
@@ -68,7 +77,7 @@ export function changesFrom(
       continue;
     }
     const change = rest === undefined ? head : changeAt(tables, { revision, sub: nextSub });
-    const event = eventOf(tables, span, { revision, change, prevKv: request.prevKv });
+    const event = eventOf(tables, span, request, { revision, change });
     bytes += sizeOf(event.kv) + (event.prevKv === null ? 0 : sizeOf(event.prevKv));
     events.push(event);
   }
@@ -79,22 +88,33 @@ export function changesFrom(
 function eventOf(
   tables: Tables,
   { compactRevision }: HistorySpan,
-  { revision, change, prevKv }: { revision: number; change: Change; prevKv: boolean },
+  request: ChangesRequest,
+  { revision, change }: { revision: number; change: Change<StoredValue> },
 ): ChangeEvent {
   const { key, before, after } = change;
   // As in etcd, prevKv is a read at the previous revision, which may be compacted.
-  const isKnown = prevKv && before.type === 'live' && revision > compactRevision;
+  const isKnown = request.prevKv && before.type === 'live' && revision > compactRevision;
   const was = isKnown ? changeAt(tables, before.by).after : null;
   return {
     type: after === null ? 'delete' : 'put',
-    kv: after === null ? tombstone(key, revision) : keyValueOf(key, revision, after),
-    prevKv: isKnown && was !== null ? keyValueOf(key, before.by.revision, was) : null,
+    kv:
+      after === null ? tombstone(key, revision) : keyValueOf(tables, request, key, revision, after),
+    prevKv:
+      isKnown && was !== null ? keyValueOf(tables, request, key, before.by.revision, was) : null,
   };
 }
 
 /** A key as the change at `modRevision` made it. */
-function keyValueOf(key: Uint8Array, modRevision: number, after: ChangedTo): KeyValue {
-  const { value, createRevision, version, lease } = after;
+function keyValueOf(
+  tables: Tables,
+  { needsValue }: ChangesRequest,
+  key: Uint8Array,
+  modRevision: number,
+  { value: stored, createRevision, version, lease }: ChangedTo<StoredValue>,
+): KeyValue {
+  let value = stored;
+  if (isChunked(value))
+    value = needsValue?.(key) === false ? EMPTY_BYTES : joinChunks(tables, value);
   const kv = { key, value, createRevision, modRevision, version };
   return lease === null ? kv : { ...kv, lease };
 }

@@ -131,7 +131,7 @@ describe('the cluster command', () => {
     const run = (): unknown => kv.applyBytes(command(A), NEXT_LEVEL);
     expect(run).toThrow(ClusterLevelError);
     expect(run).toThrow(
-      'the cluster is at feature level 9, this build knows up to 8: start a newer build',
+      'the cluster is at feature level 10, this build knows up to 9: start a newer build',
     );
     expect(kv.machine).toMatchObject({ level: 1, life: null });
     expect(kv.machine.recomputeStateHash()).toBe(hash);
@@ -226,12 +226,12 @@ test('a state whose revision was bumped has the present keys, and no past', () =
 test("a life that awaits its revision takes the first leader's, and no later one", () => {
   const kv = new Harness();
   for (const value of ['1', '2', '3']) kv.put('a', value);
-  const rows = provisionalLifeRows(lookup(kv.store), B, { revisionBump: 'auto', holdsLevel: true });
+  const rows = provisionalLifeRows(lookup(kv.store), B, { revisionBump: 'auto' });
   for (const { table, key, value } of rows) kv.store.put(table, key, value);
   kv.restart();
   const raise = (revision: number) =>
     encodeClusterCommand({ level: 5, life: A, isProvisional: false, revision });
-  expect(rows.map(({ value }) => hex(value))).toContain(`050b${B}`);
+  expect(rows.map(({ value }) => hex(value))).toContain(`080b${B}`);
   expect(hex(raise(100))).toBe(`00050864${A}`);
   apply(kv, raise(2e15), raise(3e15));
   kv.restart();

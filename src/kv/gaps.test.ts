@@ -89,11 +89,8 @@ test('a compaction into the gap reaches its end, and forgets it', () => {
   expect(kv.machine.stateHash()).toBe(kv.machine.recomputeStateHash());
 });
 
-test.each<[string, NewLife]>([
-  ['a copy without a certain revision', { revisionBump: 'short' }],
-  ['a held feature level', { revisionBump: 'short', historyUntil: 3, holdsLevel: true }],
-])('the history ends with %s', (_, how) => {
-  expect(watched(restored(how), 2)).toBe(1_000);
+test('the history ends with a copy without a certain revision', () => {
+  expect(watched(restored({ revisionBump: 'short' }), 2)).toBe(1_000);
 });
 
 test('a count of revisions goes back across the gaps', () => {

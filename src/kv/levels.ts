@@ -9,9 +9,9 @@ import { API_LIMITS, type CheckedLimits, LONG_KEYS } from '../api/index.ts';
 /** The level of a state without a cluster row. */
 export const FIRST_LEVEL = 1;
 /** A leader of this build takes no command below this level. It first raises the cluster's. */
-export const LEVEL_MIN = 7;
+export const LEVEL_MIN = 8;
 /** Highest level that this build knows. */
-export const LEVEL_MAX = 8;
+export const LEVEL_MAX = 9;
 
 /** The first level of each rule. The rows of `api/operations.ts` have those of the operations. */
 export const FIRST_LEVEL_OF = {
@@ -69,6 +69,9 @@ export const FIRST_LEVEL_OF = {
   randomNames: 8,
   /** The end of a lease returns the jobs that it has taken. */
   queues: 8,
+
+  /** An append to a long value stores only its suffix. */
+  chunks: 9,
 };
 
 /** Whether each rule is in force. */

@@ -13,6 +13,10 @@ const DEFAULTS = {
    * beyond it is refused with TOO_LARGE and not applied.
    */
   valueBytesMax: API_LIMITS.requestBytesMax,
+  /** An append to a value of at least so many bytes moves it into chunks. At least 1. */
+  chunkedBytesMin: 1024,
+  /** Appends share a chunk up to this size, which fits one page of the state file. */
+  chunkBytes: 4000,
   /** Key and value bytes in one answer; beyond it TOO_LARGE, and a command is not applied. */
   answerBytesMax: 8 * 1024 * 1024,
   /** Sessions at one time; beyond it SESSIONS_FULL. From level 7, named ones count apart. */

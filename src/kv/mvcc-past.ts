@@ -1,17 +1,20 @@
 import type { KeyRange } from '../api/index.ts';
 import { assert, compareBytes, type RangeSpan } from '../lib/index.ts';
+import { type ChunkRows, joinChunks } from './chunks.ts';
 import { deletionsSince, type Rows } from './deletions.ts';
 import type { Scan } from './range.ts';
 import {
   type Change,
   type ChangeId,
   changeKey,
+  isChunked,
   type KeyRow,
   type KeyState,
   readChange,
   readChangeId,
   readKeyRow,
   readValue,
+  type StoredValue,
 } from './rows.ts';
 import type { Tables } from './tables.ts';
 
@@ -120,13 +123,26 @@ interface HistoryRows {
 }
 
 /** Reads a change that must exist. Returns views of its row. */
-export function changeAt(tables: HistoryRows, id: ChangeId): Change {
+export function changeAt(tables: HistoryRows, id: ChangeId): Change<StoredValue> {
   return readChange(rowAt(tables, id));
 }
 
 /** The value that a change gave its key; a view. */
-export function valueAt(tables: HistoryRows, id: ChangeId, isBrief = false): Uint8Array {
+export function valueAt(
+  tables: HistoryRows & ChunkRows,
+  id: ChangeId,
+  isBrief = false,
+): Uint8Array {
+  return bytesOf(tables, storedValueAt(tables, id, isBrief));
+}
+
+/** The same without its chunks, for a reader that may need only the length. */
+export function storedValueAt(tables: HistoryRows, id: ChangeId, isBrief = false): StoredValue {
   return readValue(rowAt(tables, id, isBrief));
+}
+
+export function bytesOf(tables: ChunkRows, value: StoredValue): Uint8Array {
+  return isChunked(value) ? joinChunks(tables, value) : value;
 }
 
 function rowAt(tables: HistoryRows, id: ChangeId, isBrief = false): Uint8Array {

@@ -35,8 +35,9 @@ import { levelIn } from './cluster.ts';
 import { ORDERED_KEYS_MAX } from './creation-orders.ts';
 import { readGaps, writeGaps } from './gaps-row.ts';
 import type { Leases } from './leases.ts';
+import { rulesAt } from './levels.ts';
 import { COUNT_LIMITS, type KvLimits } from './limits.ts';
-import { keysAt, valueAt } from './mvcc-past.ts';
+import { keysAt, storedValueAt, valueAt } from './mvcc-past.ts';
 import { PastCountCache } from './past-counts.ts';
 import { portionsOf } from './portions.ts';
 import { QueueOwners } from './queues/owners.ts';
@@ -50,7 +51,15 @@ import {
   select,
   selectFirst,
 } from './range.ts';
-import { attachedKeyOf, attachmentsOf, type ChangeId, type KeyRow, readKeyRow } from './rows.ts';
+import {
+  attachedKeyOf,
+  attachmentsOf,
+  type ChangeId,
+  isChunked,
+  type KeyRow,
+  readKeyRow,
+  type StoredValue,
+} from './rows.ts';
 import type { Tables } from './tables.ts';
 import type { OperationTally } from './tally.ts';
 import { VersionWriter } from './versions.ts';
@@ -64,7 +73,8 @@ const LOOK_BYTES = 64;
  *
  * `history` has one row per change, with the new version and a link to the previous change. Rows
  * are only appended, and watches read them in order. `keys` points to each live key's last change,
- * and `deleted` to each deleted key's deletion. A value is stored once, with its change.
+ * and `deleted` to each deleted key's deletion. A value is stored once, with its change, or in
+ * `chunks` if it grows by appends.
  */
 export class Mvcc {
   readonly quotas: Quotas;
@@ -213,7 +223,7 @@ export class Mvcc {
 
   /** After the last command of a batch. */
   endBatch(): void {
-    this.quotas.endBatch((row) => this.valueOf(row));
+    this.quotas.endBatch((row) => this.#storedValueOf(row).length);
   }
 
   /**
@@ -259,6 +269,10 @@ export class Mvcc {
   /** The value of a key as it is now; a view. */
   valueOf({ modRevision, modSub }: KeyRow): Uint8Array {
     return valueAt(this.#tables, { revision: modRevision, sub: modSub });
+  }
+
+  #storedValueOf({ modRevision, modSub }: KeyRow): StoredValue {
+    return storedValueAt(this.#tables, { revision: modRevision, sub: modSub });
   }
 
   /**
@@ -491,14 +505,18 @@ export class Mvcc {
     this.tally.puts++;
     const old = this.#tables.get('keys', key);
     const before = old === null ? null : readKeyRow(old);
-    const head = before === null ? EMPTY_BYTES : this.valueOf(before);
+    const head = before === null ? EMPTY_BYTES : this.#storedValueOf(before);
     const valueBytes = head.length + value.length;
     const max = this.#raised?.requestBytesMax ?? this.#limits.valueBytesMax;
     if (valueBytes > max) {
       throw new KvError('TOO_LARGE', `value would be longer than ${max} bytes`);
     }
     const version = { before, lease: before?.lease ?? null, head, tail: value };
-    this.#versions.write(this.#nextChange(), key, old, version);
+    const { chunkedBytesMin, chunkBytes } = this.#limits;
+    const hasChunks =
+      isChunked(head) || (head.length >= chunkedBytesMin && rulesAt(this.level).chunks);
+    const change = this.#nextChange();
+    this.#versions.write(change, key, old, hasChunks ? { ...version, chunkBytes } : version);
     return { type: 'append', revision: this.visibleRevision, valueBytes };
   }
 

@@ -99,8 +99,6 @@ export interface NewLife {
   readonly historyUntil?: number | undefined;
   /** The member records already describe the new life. By default they are dropped. */
   readonly keepsMembers?: boolean;
-  /** The previous release must still open the state. Below level 8, a raise is that of `auto`. */
-  readonly holdsLevel?: boolean | undefined;
 }
 
 /**
@@ -142,15 +140,15 @@ export function provisionalLifeRows(get: RowLookup, life: string, how: NewLife =
 }
 
 /** The level of the new life, and its flags for the first leader. */
-function raiseOf(was: number, { revisionBump = 0, historyUntil, holdsLevel }: NewLife) {
-  const { lives, chosenRevision, revisionGaps } = FIRST_LEVEL_OF;
+function raiseOf(was: number, { revisionBump = 0, historyUntil }: NewLife) {
+  const { lives, revisionGaps } = FIRST_LEVEL_OF;
   if (typeof revisionBump === 'number') return { level: Math.max(was, lives), raise: {} };
-  const level = Math.max(was, holdsLevel ? chosenRevision : revisionGaps);
-  const flags = rulesAt(level).revisionGaps && {
+  const raise = {
+    awaitsRevision: true as const,
     ...(revisionBump === 'short' && { isShort: true as const }),
     ...(historyUntil !== undefined && { historyUntil }),
   };
-  return { level, raise: { awaitsRevision: true as const, ...flags } };
+  return { level: Math.max(was, revisionGaps), raise };
 }
 
 function bumped(counters: Counters, revisionBump: number): Counters {

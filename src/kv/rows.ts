@@ -66,18 +66,35 @@ export type KeyState =
 export const ABSENT: KeyState = { type: 'absent' };
 
 /** A row of `history`: a key's state after and before one change. */
-export interface Change {
+export interface Change<Value = Uint8Array> {
   readonly key: Uint8Array;
   readonly before: KeyState;
-  /** Null when the change deleted the key. Value: a view of the row. */
-  readonly after: ChangedTo | null;
+  /** Null when the change deleted the key. */
+  readonly after: ChangedTo<Value> | null;
 }
 
-export interface ChangedTo {
+export interface ChangedTo<Value = Uint8Array> {
   readonly createRevision: number;
   readonly version: number;
   readonly lease: bigint | null;
-  readonly value: Uint8Array;
+  readonly value: Value;
+}
+
+/** A value as its row of `history` has it. Bytes are a view of that row. */
+export type StoredValue = Uint8Array | Chunked;
+
+/** A version of a value whose bytes are in `chunks`. */
+export interface Chunked {
+  /** The change that wrote its first chunk. */
+  readonly first: ChangeId;
+  /** In bytes. The chunks may hold more, for later versions. */
+  readonly length: number;
+  /** The offset of its last chunk. */
+  readonly lastOffset: number;
+}
+
+export function isChunked(value: StoredValue): value is Chunked {
+  return 'first' in value;
 }
 
 /** Flags of a row of `history`. */
@@ -85,18 +102,25 @@ const DELETES = 1;
 const WAS_LIVE = 2;
 const WAS_DELETED = 4;
 const HAS_LEASE = 8;
+const IS_CHUNKED = 16;
 
-/** A change to a new version; the value's bytes follow. */
+/** A change to a new version. Unless its value is `chunked`, the bytes must follow. */
 export function writeUpdate(
   writer: ByteWriter,
   { key, before, after }: { key: Uint8Array; before: KeyState; after: Omit<ChangedTo, 'value'> },
+  chunked: Chunked | null = null,
 ): void {
   writer.bytes(key);
-  writer.u8(flagOf(before) | (after.lease === null ? 0 : HAS_LEASE));
+  const flags = (after.lease === null ? 0 : HAS_LEASE) | (chunked === null ? 0 : IS_CHUNKED);
+  writer.u8(flagOf(before) | flags);
   if (before.type !== 'absent') writeChangeId(writer, before.by);
   writer.varint(after.createRevision);
   writer.varint(after.version);
   if (after.lease !== null) writer.u64(after.lease);
+  if (chunked === null) return;
+  writeChangeId(writer, chunked.first);
+  writer.varint(chunked.length);
+  writer.varint(chunked.lastOffset);
 }
 
 /** Writes a deletion. `by` is the change that wrote the deleted version. */
@@ -106,7 +130,7 @@ export function writeDeletion(writer: ByteWriter, key: Uint8Array, by: ChangeId)
   writeChangeId(writer, by);
 }
 
-export function readChange(bytes: Uint8Array): Change {
+export function readChange(bytes: Uint8Array): Change<StoredValue> {
   const reader = new ByteReader(bytes);
   const key = reader.bytes();
   const flags = reader.u8();
@@ -115,12 +139,12 @@ export function readChange(bytes: Uint8Array): Change {
   const createRevision = reader.varint();
   const version = reader.varint();
   const lease = (flags & HAS_LEASE) === 0 ? null : reader.u64();
-  const value = reader.raw(reader.remaining);
+  const value = readValueFrom(reader, flags);
   return { key, before, after: { createRevision, version, lease, value } };
 }
 
 /** Reads only an update's value, without intermediate objects. Most reads need nothing else. */
-export function readValue(bytes: Uint8Array): Uint8Array {
+export function readValue(bytes: Uint8Array): StoredValue {
   const reader = new ByteReader(bytes);
   reader.skip(reader.varint());
   const flags = reader.u8();
@@ -132,16 +156,29 @@ export function readValue(bytes: Uint8Array): Uint8Array {
   reader.varint();
   reader.varint();
   if ((flags & HAS_LEASE) !== 0) reader.u64();
-  return reader.raw(reader.remaining);
+  return readValueFrom(reader, flags);
 }
 
-/** Reads only which version a change has overwritten or deleted. It makes no views. */
-export function readEffect(bytes: Uint8Array): { replaced: ChangeId | null; isDeletion: boolean } {
+function readValueFrom(reader: ByteReader, flags: number): StoredValue {
+  if ((flags & IS_CHUNKED) === 0) return reader.raw(reader.remaining);
+  return { first: readChangeIdFrom(reader), length: reader.varint(), lastOffset: reader.varint() };
+}
+
+/** The part of a change that a compaction needs. */
+interface Effect {
+  /** The version that it has overwritten or deleted. */
+  readonly replaced: ChangeId | null;
+  readonly isDeletion: boolean;
+  readonly hasChunks: boolean;
+}
+
+/** It makes no views. */
+export function readEffect(bytes: Uint8Array): Effect {
   const reader = new ByteReader(bytes);
   reader.skip(reader.varint());
   const flags = reader.u8();
   const replaced = (flags & WAS_LIVE) === 0 ? null : readChangeIdFrom(reader);
-  return { replaced, isDeletion: (flags & DELETES) !== 0 };
+  return { replaced, isDeletion: (flags & DELETES) !== 0, hasChunks: (flags & IS_CHUNKED) !== 0 };
 }
 
 function flagOf(before: KeyState): number {
@@ -172,6 +209,14 @@ export function setChangeKey(key: Uint8Array, { revision, sub }: ChangeId): void
 /** Decodes a key of `history`. */
 export function changeIdOf(key: Uint8Array): ChangeId {
   return { revision: readUint32(key, 0) * 2 ** 32 + readUint32(key, 4), sub: readUint32(key, 8) };
+}
+
+/** Key in `chunks`: the value's first change, and the offset of the chunk in the value. */
+export function chunkKey(first: ChangeId, offset: number): Uint8Array {
+  const key = new Uint8Array(CHANGE_KEY_BYTES + 4);
+  setChangeKey(key, first);
+  writeUint32(key, CHANGE_KEY_BYTES, offset);
+  return key;
 }
 
 // ── sessions ───────────────────────────────────────────────────────────────────────────────────

@@ -9,7 +9,7 @@ import {
   rootOfOwnerKey,
   type User,
 } from '../api/index.ts';
-import { EMPTY_BYTES, type OrderedStore, type ValueRest } from '../lib/index.ts';
+import { EMPTY_BYTES, type OrderedStore, type StoreEntry, type ValueRest } from '../lib/index.ts';
 import {
   type NamePrefix,
   nameKey,
@@ -20,9 +20,10 @@ import {
   readUserRow,
 } from './access/auth-rows.ts';
 import { type Rights, rightsOf } from './access/permissions.ts';
+import { restOf } from './chunks.ts';
 import { deletionsSince } from './deletions.ts';
 import { readLease } from './leases.ts';
-import { changeAt, keysPassedAt, type PassedKey, valueAt } from './mvcc-past.ts';
+import { bytesOf, changeAt, keysPassedAt, type PassedKey, valueAt } from './mvcc-past.ts';
 import { readCounters } from './position.ts';
 import { carriedKeys, hasQueueIn } from './queues/carry.ts';
 import { bytesOfDeleted } from './queues/deleted.ts';
@@ -34,12 +35,14 @@ import {
   type ChangeId,
   changeIdOf,
   changeKey,
+  isChunked,
   type KeyState,
   leaseKey,
   leaseOf,
   readChange,
   readChangeId,
   readKeyRow,
+  type StoredValue,
   sessionKey,
 } from './rows.ts';
 import { isAnonymous, readSession, type Session } from './sessions/session-rows.ts';
@@ -60,9 +63,11 @@ export interface ListedKey {
   readonly lease: bigint | null;
 }
 
-/** With a `rest`, the change has only the start of its value. */
+/** With a `rest`, the change has only the start of its value. That may be empty. */
 export interface ChangeStart extends Change {
   readonly rest: ValueRest | undefined;
+  /** The value is in chunks, which it may share with the versions before and after it. */
+  readonly isChunked: boolean;
 }
 
 type LiveState = StateView['span'] & { readonly queueBytes?: number };
@@ -113,15 +118,23 @@ export class StateView {
     return root === null ? 0 : bytesOfDeleted(this.#rows, root, revision);
   }
 
-  /** The changes starting at `from`, ascending. For the options and `rest`, see `RangeSpan`. */
+  /** The changes starting at `from`, ascending. For `inPieces` and `rest`, see `RangeSpan`. */
   *history(
     from: ChangeId,
-    { inPieces = false, isSkimmed = false } = {},
+    { inPieces = false } = {},
   ): Generator<{ readonly id: ChangeId; readonly change: Change; readonly rest?: ValueRest }> {
-    const span = { from: changeKey(from), to: null, inPieces, isSkimmed };
+    const span = { from: changeKey(from), to: null, inPieces };
     for (const { key, value, rest } of this.#rows.range('history', span)) {
-      const entry = { id: changeIdOf(key), change: readChange(value) };
+      const entry = { id: changeIdOf(key), change: this.#whole(readChange(value)) };
       yield rest === undefined ? entry : { ...entry, rest };
+    }
+  }
+
+  /** The same, with only the starts of long values. Use a rest at once. */
+  *starts(from: ChangeId): Generator<{ readonly id: ChangeId; readonly change: ChangeStart }> {
+    const span = { from: changeKey(from), to: null, isSkimmed: true };
+    for (const row of this.#rows.range('history', span)) {
+      yield { id: changeIdOf(row.key), change: this.#start(row) };
     }
   }
 
@@ -129,13 +142,24 @@ export class StateView {
   startOf(id: ChangeId): ChangeStart | null {
     const [from, to] = [changeKey(id), changeKey({ ...id, sub: id.sub + 1 })];
     const [row] = this.#rows.range('history', { from, to, isSkimmed: true });
-    return row === undefined ? null : { ...readChange(row.value), rest: row.rest };
+    return row === undefined ? null : this.#start(row);
+  }
+
+  #start(row: StoreEntry): ChangeStart {
+    const change = readChange(row.value);
+    const value = change.after?.value ?? EMPTY_BYTES;
+    if (!isChunked(value)) return { ...withValue(change, value), rest: row.rest, isChunked: false };
+    return { ...withValue(change, EMPTY_BYTES), rest: restOf(this.#rows, value), isChunked: true };
+  }
+
+  #whole(change: Change<StoredValue>): Change {
+    return withValue(change, bytesOf(this.#rows, change.after?.value ?? EMPTY_BYTES));
   }
 
   /** A change; null when it is compacted. */
   changeOf(id: ChangeId): Change | null {
     const row = this.#rows.get('history', changeKey(id));
-    return row === null ? null : readChange(row);
+    return row === null ? null : this.#whole(readChange(row));
   }
 
   /** The value that a change wrote. It must be in the history. See `OrderedStore.get`. */
@@ -301,6 +325,10 @@ export class StateView {
       yield { lease: leaseOf(key), ttlMs: readLease(value).ttlMs };
     }
   }
+}
+
+function withValue({ key, before, after }: Change<StoredValue>, value: Uint8Array): Change {
+  return { key, before, after: after && { ...after, value } };
 }
 
 function deletedKey(key: Uint8Array, row: Uint8Array): ListedKey {

@@ -32,6 +32,7 @@ export const HASHED_TABLES = {
   leaseKeys: 9,
   jobs: 10,
   queues: 11,
+  chunks: 12,
 } as const;
 
 export type TableName = keyof typeof HASHED_TABLES;
@@ -157,6 +158,7 @@ export class Tables {
     this.#journal?.push({ table, key: briefKey(key), was: was && briefKey(was) });
     this.effort.addRow(key.length + row.length);
     if (table === 'history') this.#historyBytes += row.length;
+    if (table === 'chunks') this.#historyBytes += Math.max(0, row.length - (was?.length ?? 0));
     if (was === null && table === 'keys') this.#keyChanged(key, row, 1);
     if (was === null && isShared(row)) this.#hashLater(table, key, row, 1);
     else if (was === null) this.#hash.add(HASHED_TABLES[table], key, row);
@@ -173,7 +175,7 @@ export class Tables {
     this.#store.remove(table, key);
   }
 
-  /** Bytes put into `history` since the last call, including rows that were rolled back. */
+  /** Bytes added to `history` and `chunks` since the last call, including rows that were rolled back. */
   takeHistoryBytes(): number {
     const bytes = this.#historyBytes;
     this.#historyBytes = 0;

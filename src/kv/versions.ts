@@ -1,16 +1,20 @@
-import { ByteWriter, type Work } from '../lib/index.ts';
+import { assert, ByteWriter, type Work } from '../lib/index.ts';
 import type { Quotas } from './access/quotas.ts';
+import { appendChunk, beginChunks } from './chunks.ts';
 import type { Leases } from './leases.ts';
-import { valueAt } from './mvcc-past.ts';
+import { storedValueAt } from './mvcc-past.ts';
 import type { QueueOwners } from './queues/owners.ts';
 import {
   ABSENT,
   CHANGE_KEY_BYTES,
   type ChangeId,
+  type Chunked,
+  isChunked,
   type KeyRow,
   type KeyState,
   readChangeId,
   readKeyRow,
+  type StoredValue,
   setChangeKey,
   writeChangeId,
   writeDeletion,
@@ -26,8 +30,10 @@ const ROW_HEAD_BYTES_MAX = 64;
 interface NewVersion {
   readonly before: KeyRow | null;
   readonly lease: bigint | null;
-  readonly head: Uint8Array;
+  readonly head: StoredValue;
   readonly tail: Uint8Array;
+  /** If given, the value goes into chunks of this size. A chunked `head` needs it. */
+  readonly chunkBytes?: number;
 }
 
 /** Writes one change of one key into all tables that it concerns. */
@@ -71,7 +77,7 @@ export class VersionWriter {
 
   /** Writes a new version of a key. `old` is its previous row. */
   write(change: ChangeId, key: Uint8Array, old: Uint8Array | null, version: NewVersion): void {
-    const { before, lease, head, tail } = version;
+    const { before, lease, head, tail, chunkBytes } = version;
     const reviveQueue = this.#owners.beforePut(key, version);
     if (this.#quotas.covers(key)) this.#countBytes(key, version);
     reviveQueue?.();
@@ -85,13 +91,31 @@ export class VersionWriter {
     };
     const state = before === null ? this.#revive(key) : lastState(before);
     const row = this.#row;
-    writeUpdate(row, { key, before: state, after });
-    row.raw(head);
-    row.raw(tail);
+    if (chunkBytes === undefined) {
+      assert(!isChunked(head), 'a chunked value is copied');
+      writeUpdate(row, { key, before: state, after });
+      row.raw(head);
+      row.raw(tail);
+    } else {
+      writeUpdate(
+        row,
+        { key, before: state, after },
+        this.#writeChunks(change, version, chunkBytes),
+      );
+    }
     this.#putChange(change);
     this.#keyRow.clear();
     writeKeyRow(this.#keyRow, after);
     this.#tables.put('keys', key, this.#keyRow.view(), old);
+  }
+
+  #writeChunks(change: ChangeId, { head, tail }: NewVersion, chunkBytes: number): Chunked {
+    const start = isChunked(head) ? head : beginChunks(this.#tables, change, head);
+    // The store keeps a huge suffix as it gets it, so that needs a copy of its own.
+    this.#row.raw(tail);
+    const value = appendChunk(this.#tables, start, this.#row.view(), chunkBytes);
+    this.#row.clear();
+    return value;
   }
 
   /** @throws KvError NO_SPACE before anything has changed. */
@@ -119,7 +143,7 @@ export class VersionWriter {
   }
 
   #valueBytes({ modRevision, modSub }: KeyRow): number {
-    return valueAt(this.#tables, { revision: modRevision, sub: modSub }).length;
+    return storedValueAt(this.#tables, { revision: modRevision, sub: modSub }).length;
   }
 }
 

@@ -53,7 +53,7 @@ const WELCOME = answerHello(HELLO, TWO, 'known') as Welcome;
 
 const OUTDATED = {
   code: 'version',
-  text: expect.stringMatching(/roll all members to 0.9.0 first, or stop all/),
+  text: expect.stringMatching(/roll all members to 0.10.0 first, or stop all/),
 };
 
 describe('golden bytes:', () => {
@@ -252,7 +252,6 @@ describe('a hello is answered', () => {
   test('with the step for a release that is too old', () => {
     const newer = { ...TWO, lineage: { ...LINEAGE, levelMax: 4 } };
     expect(answerHello(HELLO, newer, 'known')).toMatchObject(OUTDATED);
-    expect(reply({}, 'outdated')).toMatchObject(OUTDATED);
   });
 
   test.each<[RejectCode, Partial<Hello>, Parameters<typeof answerHello>[2]]>([

@@ -12,7 +12,6 @@
  */
 export { askMembers } from './ask-members.ts';
 export { decodeBulkMessage, encodeBulkMessage } from './bulk-codec.ts';
-export { OLDEST_PEER } from './handshake.ts';
 export { CALLED_WITHIN_MS, TRANSPORT_LIMITS } from './limits.ts';
 export {
   conflictBetween,

@@ -119,19 +119,6 @@ test('a guest hears of a new life on the connection that it opened', async () =>
   await world.close(host, guest);
 });
 
-test('an outdated process stays refused, and its successor is admitted', async () => {
-  const { world, one, two } = await pair(lineage('a'), lineage('a'));
-  one.transport.refuseOutdated(2n);
-  world.clock.advance(5000);
-  expect([isConnected(one), isConnected(two)]).toEqual([false, false]);
-  expect(JSON.stringify(world.log.lines)).toContain('roll all members to 0.9.0 first');
-  await world.close(two);
-  const next = await world.start(2n, [1n], { lineage: lineage('a'), self: { incarnation: 99n } });
-  world.clock.advance(2000);
-  expect([isConnected(one), isConnected(next)]).toEqual([true, true]);
-  await world.close(one, next);
-});
-
 test('a member at the first level is founding, although it does not say so', () => {
   expect(decodeLineage(new ByteReader(Uint8Array.of(7, 1, 0))).isFounding).toBe(true);
   expect(decodeLineage(new ByteReader(Uint8Array.of(7, 7, 0))).isFounding).toBeUndefined();

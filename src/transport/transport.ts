@@ -239,10 +239,6 @@ class NetworkTransport implements PeerTransport {
     inbound.start();
   }
 
-  refuseOutdated(memberId: MemberId): void {
-    this.#members.get(memberId)?.refuseOutdated();
-  }
-
   #answer(hello: Hello, connection: Connection): Welcome | Reject {
     const standing = this.#standing(hello, connection);
     const answer = answerHello(hello, this.#context.self, standing);
@@ -277,7 +273,6 @@ class NetworkTransport implements PeerTransport {
 
   #standing(hello: Hello, connection: Connection): Standing {
     const known = this.#members.get(hello.from);
-    if (known?.isOutdated(hello)) return 'outdated';
     if (known !== undefined) return known.isProvedBy(connection) ? 'known' : 'unproven';
     if (this.#removed.has(hello.from)) return 'removed';
     let guests = 0;

@@ -196,8 +196,6 @@ export interface Transport {
 
 /** The transport over a `Network`. */
 export interface PeerTransport extends Transport {
-  /** Refuses the process that runs as this member now, because its release is too old. */
-  refuseOutdated(memberId: MemberId): void;
   /** Live counters. */
   readonly metrics: TransportMetrics;
   /** The dialled peers that answered at an address that the cluster has not recorded. */

@@ -1,5 +1,11 @@
-import { expect, test } from 'vitest';
-import { type Changes, type ChangesResult, decodeAnswer, prefixRange } from '../api/index.ts';
+import { expect, test, vi } from 'vitest';
+import {
+  type Changes,
+  type ChangesPage,
+  type ChangesResult,
+  decodeAnswer,
+  prefixRange,
+} from '../api/index.ts';
 import { MachineWorld } from '../client/testing/machine-world.ts';
 import { utf8Bytes } from '../lib/index.ts';
 
@@ -35,4 +41,22 @@ test('a value prefix leaves out other changes, which plain polls still get', asy
   poll({ from: 2 });
   await answeredAfter(0);
   expect(answers.map(({ events }) => events.length)).toEqual([1, 0, 2]);
+});
+
+test('a value that grows by appends is read whole for its watchers, and for no others', async () => {
+  const { world, answers, poll, answeredAfter } = setUp();
+  const { machine } = world.backend;
+  const line = utf8Bytes('x'.repeat(2_000));
+  const changes = vi.spyOn(machine, 'changes');
+  for (const key of ['log', 'q/log']) world.put(key, 'x'.repeat(2_000));
+  poll({ prevKv: true });
+  for (const key of ['log', 'log', 'q/log'])
+    world.change({ type: 'append', key: utf8Bytes(key), value: line });
+  expect(await answeredAfter(0)).toBe(1);
+  poll({ from: machine.revision });
+  expect(await answeredAfter(0)).toBe(2);
+  const lengthsOf = ({ events }: Pick<ChangesPage, 'events'>) =>
+    events.map(({ kv }) => kv.value.length);
+  expect(answers.map(lengthsOf)).toEqual([[4_000], [4_000]]);
+  expect(changes.mock.results.flatMap(({ value }) => lengthsOf(value))).not.toContain(6_000);
 });

@@ -376,7 +376,8 @@ export class WatchHub {
   #serveLive(): void {
     const from = this.#revision + 1;
     const prevKv = this.#prevKvs > 0 && this.#sub === 0;
-    const page = this.#read({ from, sub: this.#sub, range: EVERYTHING, prevKv });
+    const needsValue = this.#watchedBy(({ state }) => state === 'live');
+    const page = this.#read({ from, sub: this.#sub, range: EVERYTHING, prevKv, needsValue });
     if (page === null || 'error' in page) return this.#skipUnreadable(page);
     // Set this first, so that a follower added meanwhile is live only if it starts after the page.
     this.#revision = page.next - 1;
@@ -433,6 +434,7 @@ export class WatchHub {
       sub: chosen.sub,
       range: near.every(({ range }) => isSame(range, chosen.range)) ? chosen.range : EVERYTHING,
       prevKv: near.some(({ follower }) => follower.prevKv),
+      needsValue: this.#watchedBy((cursor) => near.includes(cursor)),
     });
     if (page === null) return this.#removeCompacted();
     if ('error' in page) {
@@ -446,6 +448,11 @@ export class WatchHub {
     const served = new Set(near.filter(({ next }) => next < page.next));
     this.#deliver(page, (cursor) => served.has(cursor));
     for (const cursor of served) if (cursor.state === 'lagging') this.#moveTo(cursor, page.next);
+  }
+
+  /** A value that has grown by appends is costly to read, so only its own followers pay for it. */
+  #watchedBy(isServed: (cursor: Cursor) => boolean): (key: Uint8Array) => boolean {
+    return (key) => this.#index.groupsOf(key).some(({ items }) => items.values().some(isServed));
   }
 
   #gapEndFrom(from: number): number | null {

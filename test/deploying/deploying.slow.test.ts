@@ -99,8 +99,8 @@ test('a root password that cannot apply stops the member, until its advice is fo
 });
 
 test.each([
-  ['is refused', 7],
-  ['passes', 8],
+  ['is refused', 8],
+  ['passes', 9],
 ])('after a start that %s with a root password, the level is %i', async (end, level) => {
   const members = await Members.open({ names: ['a', 'b'] });
   onTestFinished(() => members.close());
@@ -110,9 +110,7 @@ test.each([
     Promise.all([members.start('a', a), members.start('b', b)]);
   for (const name of ['a', 'b']) {
     const place = { name, dataDir: members.directory(name), initialCluster: members.founders };
-    const restoring = { file, member: { ...place, ...held } };
-    await expect(restoreMember(restoring)).rejects.toThrow('add --bump-revision auto');
-    await restoreMember({ ...restoring, bumpRevision: 'auto' });
+    await restoreMember({ file, member: { ...place, ...held } });
   }
   await startBoth(held, held);
   await members.append('x');

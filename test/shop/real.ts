@@ -16,10 +16,9 @@ import type { Builds } from '../upgrade/mixed-build.ts';
 import { auditArchive, auditShop } from './audit.ts';
 import { blunder, catchUp, restore, rush, stock, transfer } from './operator.ts';
 import { Shop, type Site } from './shop.ts';
-import { doorman, observer, type Role, STAFF, serve, stocktaker, ticker } from './staff.ts';
+import { observer, type Role, STAFF, serve } from './staff.ts';
 
 const QUOTA_BYTES = 4 * 1024 * 1024;
-const WITHOUT_QUEUE = [doorman, stocktaker, ticker];
 /** These addresses need Linux. */
 const HOSTS = ['127.0.0.1', '127.0.0.2', '127.0.0.3'];
 
@@ -42,15 +41,7 @@ export async function runRealShop(builds: Builds): Promise<void> {
   const employ = (name: string, roles: readonly Role[], { signal }: AbortController) =>
     serve({ shop, name, signal, clerk: name === 'remote' ? remote : clerk }, roles);
   const observing = employ('observer', [observer], leaving);
-  const upgrade = Promise.withResolvers<void>();
-  // The queues of this build need its feature level.
-  const staff = Object.entries(STAFF).flatMap(([name, roles]) => {
-    const [early, late] = [true, false].map((isEarly) =>
-      roles.filter((role) => WITHOUT_QUEUE.includes(role) === isEarly),
-    );
-    const later = upgrade.promise.then(() => employ(name, late ?? [], closing));
-    return [employ(name, early ?? [], closing), later];
-  });
+  const staff = Object.entries(STAFF).map(([name, roles]) => employ(name, roles, closing));
   const day = async (): Promise<void> => {
     await shop.until('the backup has begun', () => backup.stderr.includes('stored a base'));
     expect(await shop.site.quorate(['init', directory, '--renew'])).toMatchObject({ code: 0 });
@@ -58,7 +49,6 @@ export async function runRealShop(builds: Builds): Promise<void> {
     await transfer(shop, clerk);
     for (const at of [1, 2]) await restart(at, builds.present);
     await shop.until('the level has risen', async () => (await clerk.status()).level === LEVEL_MAX);
-    upgrade.resolve();
     await shop.until('orders have come', () => shop.orders.length > 10);
     await blunder(shop, clerk, '');
     for (const act of [rush, restore, catchUp]) await act(shop, clerk);

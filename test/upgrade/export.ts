@@ -8,7 +8,7 @@ import { Clerk } from '../../src/client/index.ts';
 import * as recipes from '../../src/recipes/index.ts';
 import type { Builds } from './mixed-build.ts';
 
-/** The released `export` fails if it would drop jobs. Its other reads work through each member. */
+/** The `export` of 0.9.0 fails if it would drop jobs. Its other reads work through each member. */
 export async function refuseOldExports(builds: Builds, directory: string): Promise<void> {
   mkdirSync(directory, { recursive: true });
   const command = [process.execPath, builds.present, 'serve'];

@@ -14,22 +14,24 @@ const MAIN = `
 import { readFileSync } from 'node:fs';
 const builds = JSON.parse(readFileSync(new URL('../members.json', import.meta.url), 'utf8'));
 const name = process.argv[process.argv.indexOf('--name') + 1];
-await import(builds[name]);
+const { main, flags } = builds[name];
+process.argv.push(...flags);
+await import(main);
 `;
 
 /**
  * Acts as one build but picks a real build for each member and clerk. The kill test's world can
  * then run a mixed cluster unchanged.
  */
-export class MixedBuild<Name extends string = BuildName> {
+export class MixedBuild {
   /** Path of its `quorate` command. */
   readonly main: string;
   readonly #directory: string;
-  readonly #builds: Readonly<Record<Name, string>>;
-  readonly #members = new Map<string, Name>();
+  readonly #builds: Builds;
+  readonly #members = new Map<string, { build: BuildName; flags: readonly string[] }>();
 
   /** Half of the clerks, c1 and c3, use the released client. */
-  constructor(directory: string, builds: Builds & Readonly<Record<Name, string>>) {
+  constructor(directory: string, builds: Builds) {
     this.#directory = directory;
     this.#builds = builds;
     for (const folder of ['cli', 'client']) mkdirSync(join(directory, folder), { recursive: true });
@@ -44,14 +46,17 @@ export class MixedBuild<Name extends string = BuildName> {
     writeFileSync(join(directory, 'client', 'index.js'), client);
   }
 
-  buildOf(member: string): Name | undefined {
-    return this.#members.get(member);
+  buildOf(member: string): BuildName | undefined {
+    return this.#members.get(member)?.build;
   }
 
-  /** From its next start on the member runs that build. */
-  use(member: string, build: Name): void {
-    this.#members.set(member, build);
-    const mains = [...this.#members].map(([name, each]) => [name, this.#builds[each]]);
+  /** From its next start on the member runs that build, with these further flags. */
+  use(member: string, build: BuildName, flags: readonly string[] = []): void {
+    this.#members.set(member, { build, flags });
+    const mains = [...this.#members].map(([name, each]) => [
+      name,
+      { main: this.#builds[each.build], flags: each.flags },
+    ]);
     const file = join(this.#directory, 'members.json');
     writeFileSync(`${file}.new`, JSON.stringify(Object.fromEntries(mains)));
     renameSync(`${file}.new`, file);

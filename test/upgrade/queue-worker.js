@@ -1,10 +1,13 @@
-// A worker of either build, for queue.ts. It prints its warnings, and stops when stdin ends.
+// A worker of either build, for the queues of queue-load.ts. It prints its warnings,
+// and stops when stdin ends.
 import { text } from 'node:stream/consumers';
 import { Clerk } from 'quorate';
+import manifest from 'quorate/package.json' with { type: 'json' };
 import { fanOut, queue } from 'quorate/recipes';
 
 process.removeAllListeners('warning').on('warning', ({ message }) => console.log(message));
 const clerk = await Clerk.connect({ endpoints: process.env.QUORATE_ENDPOINTS });
+const { version } = manifest;
 const stop = new AbortController();
 text(process.stdin).then(() => stop.abort());
 const options = {
@@ -19,6 +22,7 @@ const options = {
 const handlers = {
   q({ id, group, data, attempt }, { tx }) {
     tx.append(`log/${group ?? id}`, `${id} `);
+    if (data.hasLine) tx.append('lines', `${id} ${version.padEnd(90)}\n`);
     if (data.failsOnce && attempt === 1) throw new Error('planned');
   },
   async flows({ id, key }, run) {

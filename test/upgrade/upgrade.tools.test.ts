@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -15,13 +15,14 @@ import { sleep, type World } from '../kill/world.ts';
 import { LAST_RELEASE } from '../released/releases.ts';
 import { runRealShop } from '../shop/real.ts';
 import { compactAcrossUpgrade } from './compaction.ts';
+import { migrateThroughKills } from './conversion.ts';
 import { ExpiringLoad } from './expiring-load.ts';
 import { refuseOldExports } from './export.ts';
 import { shareLocks } from './locks.ts';
 import { type BuildName, type Builds, MixedBuild } from './mixed-build.ts';
-import { migrateThroughKills } from './queue.ts';
 import { buildReleased, copyPresent } from './released-build.ts';
 import { changeMixedReplicas } from './replicas.ts';
+import { rollUnderJobs } from './rolling-queue.ts';
 import { StateComparison } from './state-comparison.ts';
 
 /*
@@ -66,13 +67,29 @@ test('the shop keeps its promises through an upgrade', { timeout: 400_000 }, () 
   runRealShop(builds),
 );
 
-test('a migration of queues beside released programs survives kills', { timeout: 900_000 }, () =>
-  migrateThroughKills(builds, join(directory, 'queues')),
+test(
+  'workers of both builds share queues through a rollback and an upgrade',
+  { timeout: 400_000 },
+  () => rollUnderJobs(builds, join(directory, 'rolling')),
 );
 
-test('a released export fails if it would lack jobs', { timeout: 120_000 }, () =>
-  refuseOldExports(builds, join(directory, 'exports')),
-);
+describe('beside programs of 0.9.0,', () => {
+  let old: Builds;
+
+  beforeAll(async () => {
+    const folder = join(directory, 'old');
+    mkdirSync(folder);
+    old = { ...builds, released: await buildReleased('4ce1d6c', folder) };
+  });
+
+  test('the conversion of their queues survives kills', { timeout: 900_000 }, () =>
+    migrateThroughKills(old, join(directory, 'queues')),
+  );
+
+  test('their export fails if it would lack jobs', { timeout: 120_000 }, () =>
+    refuseOldExports(old, join(directory, 'exports')),
+  );
+});
 
 test('recipes share their locks with released ones', () => shareLocks(builds.released));
 

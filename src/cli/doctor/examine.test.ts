@@ -85,7 +85,7 @@ describe('quorate doctor', () => {
     expect(await doctor(await member())).toEqual({
       code: EXIT.ok,
       output: expect.stringMatching(
-        /^All is well: 1 member answers, a leads, feature level 8.\n\nNotice: .*empty.*\n.*\n$/,
+        /^All is well: 1 member answers, a leads, feature level 9.\n\nNotice: .*empty.*\n.*\n$/,
       ),
     });
   });

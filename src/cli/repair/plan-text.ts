@@ -246,11 +246,8 @@ function newLifeText(path: string | null, telling: Telling): string {
 }
 
 function historyLines(path: string | null, { facts: { own }, raise }: Telling): string[] {
-  if (raise.endsHistory !== null) {
-    const reason = {
-      heldLevel: 'the held feature level cannot keep it',
-      doubtfulCopy: 'this copy may differ from the history that clients have seen',
-    }[raise.endsHistory];
+  if (raise.endsHistory) {
+    const reason = 'this copy may differ from the history that clients have seen';
     return [`The whole history will be compacted, because ${reason}. No undo can reach it then.`];
   }
   if (path !== null || own.type !== 'copy' || raise.change === 'kept') return [];

@@ -537,6 +537,6 @@ test('a restore keeps a held feature level, and otherwise says that it rises', a
   await mend('m1', /Done/, '--restore', file, '--hold-feature-level');
   const server = await members.start('m1', { holdFeatureLevel: true });
   await expect.poll(() => server.status().life).toBeTruthy();
-  expect(server.status().level).toBe(7);
+  expect(server.status().level).toBe(8);
   expect(server.status().revision).toBeGreaterThan(1e12);
 });

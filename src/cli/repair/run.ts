@@ -82,7 +82,7 @@ async function mend(
   const plan = planRepair(facts, flags);
   const beginsLife = plan.type === 'recover' || plan.type === 'restore';
   // A refusal of --short-revision comes before the question, and the time is that of the answer.
-  const raise = () => raiseOf(plan, facts, { ...given, flags: beginsLife ? flags : {} });
+  const raise = () => raiseOf(plan, facts, beginsLife ? flags : {});
   const telling = { ...given, facts, choice: flags, raise: raise() };
   await host.out(`${copiesText(facts, given.archive)}\n${planText(plan, telling)}`);
   if (plan.type === 'blocked') return EXIT.failed;

@@ -154,14 +154,14 @@ export class Quotas {
   // ── the end of a batch ───────────────────────────────────────────────────────────────────────
 
   /** Continues unfinished counts, and writes the changed rows. */
-  endBatch(readValue: (row: KeyRow) => Uint8Array): void {
+  endBatch(valueBytesOf: (row: KeyRow) => number): void {
     const uncounted = this.#all.find(({ next }) => next !== null);
-    if (uncounted !== undefined) this.#count(uncounted, readValue);
+    if (uncounted !== undefined) this.#count(uncounted, valueBytesOf);
     for (const quota of this.#unsaved) this.#save(quota);
     this.#unsaved.clear();
   }
 
-  #count(quota: Kept, readValue: (row: KeyRow) => Uint8Array): void {
+  #count(quota: Kept, valueBytesOf: (row: KeyRow) => number): void {
     const { quotaKeysPerBatch, quotaBytesPerBatch } = this.#limits;
     assert(quota.next !== null, 'counted twice');
     const span = { from: quota.next, to: prefixRange(quota.prefix).to };
@@ -173,7 +173,7 @@ export class Quotas {
         break;
       }
       keys++;
-      bytes += key.length + readValue(readKeyRow(value)).length;
+      bytes += key.length + valueBytesOf(readKeyRow(value));
     }
     quota.usedBytes += bytes;
     this.#unsaved.add(quota);

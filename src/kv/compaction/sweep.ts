@@ -1,4 +1,5 @@
 import type { Work } from '../../lib/index.ts';
+import { removeChunks } from '../chunks.ts';
 import { type KvLimits, SWEEP_COSTS } from '../limits.ts';
 import { PairHeap } from '../pair-heap.ts';
 import {
@@ -7,8 +8,10 @@ import {
   changeIdOf,
   changeKey,
   compareChangeIds,
+  isChunked,
   readChange,
   readEffect,
+  readValue,
   setChangeKey,
 } from '../rows.ts';
 import type { Tables } from '../tables.ts';
@@ -46,7 +49,7 @@ interface Scanned extends Share {
 export class Sweep {
   readonly #tables: Tables;
   readonly #limits: KvLimits;
-  /** Revision and sub; at most two for each change in the window. */
+  /** Revision and `markOf`; at most two for each change in the window. */
   readonly #marks = new PairHeap<number>();
   readonly #key = new Uint8Array(CHANGE_KEY_BYTES);
   #window: Window | null;
@@ -117,13 +120,14 @@ export class Sweep {
     let [rows, bytes] = [0, 0];
     let sample: ChangeId | null = null;
     for (const { key, value, rest } of this.#tables.range('history', keys)) {
-      const { replaced, isDeletion } = readEffect(value);
+      const { replaced, isDeletion, hasChunks } = readEffect(value);
       if (replaced !== null && compareChangeIds(replaced, swept) >= 0) {
-        this.#marks.push(replaced.revision, replaced.sub);
+        this.#marks.push(replaced.revision, markOf(replaced.sub, !hasChunks));
         sample = replaced;
       }
       const { revision, sub } = changeIdOf(key);
-      if (isDeletion && revision < window.compactRevision) this.#marks.push(revision, sub);
+      if (isDeletion && revision < window.compactRevision)
+        this.#marks.push(revision, markOf(sub, false));
       bytes += value.length + (rest?.bytes ?? 0);
       if (++rows < share.rows && bytes < share.bytes) continue;
       return { next: { revision, sub: sub + 1 }, rows, bytes, sample };
@@ -140,24 +144,31 @@ export class Sweep {
     let lastBlock: number | null = null;
     while (hasRest(budget)) {
       const revision = this.#marks.firstRank;
-      const sub = this.#marks.pop();
-      if (revision === null || sub === null) break;
+      const mark = this.#marks.pop();
+      if (revision === null || mark === null) break;
+      const sub = Math.floor(mark / 2);
       const block = Math.floor(revision / SWEEP_COSTS.blockRevisions);
       budget.rows -= SWEEP_COSTS.removal + (block === lastBlock ? 0 : SWEEP_COSTS.block);
       lastBlock = block;
-      this.#remove({ revision, sub }, budget);
+      this.#remove({ revision, sub }, mark % 2 === 1, budget);
       window.swept = { revision, sub: sub + 1 };
     }
     return this.#marks.size === 0;
   }
 
   /** The row may be gone, because the changes at an earlier compact revision are scanned twice. */
-  #remove(id: ChangeId, budget: Budget): void {
+  #remove(id: ChangeId, endsChunks: boolean, budget: Budget): void {
     const row = this.#rowOf(id);
     if (row === null) return;
     budget.bytes -= row.length * SWEEP_COSTS.removedByte;
-    const deletedKey = readEffect(row).isDeletion ? readChange(row).key.slice() : null;
+    const { isDeletion, hasChunks } = readEffect(row);
+    const deletedKey = isDeletion ? readChange(row).key.slice() : null;
+    const ended = hasChunks && endsChunks ? readValue(row) : null;
     this.#tables.remove('history', this.#key, row);
+    if (ended !== null && isChunked(ended)) {
+      budget.rows -= removeChunks(this.#tables, ended) * SWEEP_COSTS.removal;
+      budget.bytes -= ended.length * SWEEP_COSTS.removedByte;
+    }
     if (deletedKey === null) return;
     budget.rows -= SWEEP_COSTS.removal;
     forgetDeletion(this.#tables, deletedKey, id);
@@ -168,6 +179,11 @@ export class Sweep {
     setChangeKey(this.#key, id);
     return this.#tables.get('history', this.#key, true);
   }
+}
+
+/** `endsChunks`: its successor has no chunks, so it is the last version that may need its own. */
+function markOf(sub: number, endsChunks: boolean): number {
+  return 2 * sub + (endsChunks ? 1 : 0);
 }
 
 function hasRest(budget: Budget): boolean {

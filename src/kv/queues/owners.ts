@@ -9,8 +9,8 @@ import {
 } from '../../api/index.ts';
 import { bytesKey, utf8Bytes, utf8String } from '../../lib/index.ts';
 import { clusterOf } from '../cluster.ts';
-import { valueAt } from '../mvcc-past.ts';
-import type { KeyRow } from '../rows.ts';
+import { bytesOf, valueAt } from '../mvcc-past.ts';
+import type { KeyRow, StoredValue } from '../rows.ts';
 import { CLUSTER_KEY, type Tables } from '../tables.ts';
 import { bury, type DeletedQueue, findDeleted, unbury } from './deleted.ts';
 import { firstRootFrom, headRowOf, moveTimers, NO_TIMES } from './directory.ts';
@@ -28,7 +28,7 @@ const VALUE_BYTES_MAX = 128;
 interface NewOwner {
   readonly before: KeyRow | null;
   readonly lease: bigint | null;
-  readonly head: Uint8Array;
+  readonly head: StoredValue;
   readonly tail: Uint8Array;
 }
 
@@ -79,7 +79,7 @@ export class QueueOwners {
     // Only the state machine creates the key of a queue that has rows.
     if (present !== null && before === null) return null;
     const isShort = first.length + tail.length <= VALUE_BYTES_MAX;
-    const owner = isShort ? bytesKey(first) + bytesKey(tail) : '';
+    const owner = isShort ? bytesKey(bytesOf(this.#tables, first)) + bytesKey(tail) : '';
     const old = findDeleted(this.#parts, bytesKey(root), owner);
     if (lease !== null && (present !== null || old !== null)) throw refusal(root, NO_LEASE);
     if (old !== null && (present !== null || old.head.isSplit)) throw refusal(root, USED_AGAIN);

@@ -71,10 +71,10 @@ function* watch(parts: LiveParts, prefix: Uint8Array, start: ChangeId | null): W
   if (compacted > 0) from = { revision: compactRevision, sub: 0 };
   let examined = 0;
   while (from.revision < end.revision && !room.isFull && examined < watchedMax) {
-    const history = reader.rows.history(from, { isSkimmed: true });
+    const history = reader.rows.starts(from);
     const stepEnd = examined + 2 * stepRows;
     from = end;
-    for (const { id, change, rest } of history) {
+    for (const { id, change } of history) {
       if (id.revision >= end.revision) break;
       if (examined >= stepEnd || room.isFull) {
         from = id;
@@ -82,7 +82,7 @@ function* watch(parts: LiveParts, prefix: Uint8Array, start: ChangeId | null): W
       }
       examined += 1 + Math.floor((change.after?.value.length ?? 0) / listedBytesMax);
       if (!isInside(change.key, range) || !reader.mayRead(change.key)) continue;
-      changes.push(versionOf(reader, id, { ...change, rest }));
+      changes.push(versionOf(reader, id, change));
       room.addRow(change.key.length);
     }
     yield;

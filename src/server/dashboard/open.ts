@@ -19,7 +19,6 @@ import type { PeerTransport, TransportHandlers } from '../../transport/index.ts'
 import type { ServerConfig } from '../config/config.ts';
 import type { SecuredPorts } from '../config/secured-ports.ts';
 import type { Member } from '../member/member.ts';
-import { OutdatedPeers } from '../member/outdated-peers.ts';
 import type { DiskTimes } from '../metrics/disk.ts';
 import type { ServerOptions } from '../settings/options.ts';
 import type { TimesScope } from '../times/open.ts';
@@ -27,7 +26,6 @@ import { Activity } from './activity.ts';
 import type { Pages } from './handlers.ts';
 import { PeerCalls } from './peer-calls.ts';
 import { watchReadiness } from './readiness.ts';
-import type { Report } from './report.ts';
 import type { Timeline } from './timeline.ts';
 
 interface DashboardParts extends TimesScope {
@@ -116,16 +114,9 @@ export function openDashboard(parts: DashboardParts): Dashboard {
     pages ??= code.openPages(sources);
     await code.serveVisit(sources, methods, visit);
   };
-  const askStatus = async (peer: bigint): Promise<Uint8Array | null> => {
-    const question = { type: 'report', event: null, pointMs: io.clock.wallMs() } as const;
-    const report = await peers.ask<Report>(peer, question);
-    return report && Buffer.from(report.status, 'base64');
-  };
-  const outdated = new OutdatedPeers({ clock: io.clock, links, askStatus, onDefect });
-  closers.add(async () => outdated.close());
   return {
     sampled: (service) => activity?.sampler.around(service) ?? service,
-    peerHandlers: (others) => outdated.around(peers.around(others)),
+    peerHandlers: (others) => peers.around(others),
     door: (methods, others) =>
       activity === null ? others : doorOf((visit) => serve(methods, visit), others, onDefect),
     pages() {

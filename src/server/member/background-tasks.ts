@@ -207,7 +207,6 @@ function openFounding(parts: TaskParts, disk: DiskSpace): Founding {
     holdsLevel: options.config.holdsLevel,
     mayBeRefused: options.mayBeRefused,
     givenUp: () => core.changes.givenUp,
-    handOver: (mayLead) => void core.handOver(mayLead),
     // The last entry of a new leader is its own empty one.
     isCurrent: () => state.appliedIndex + 1 >= replica.status().lastIndex,
     tell(lineage) {

@@ -15,7 +15,6 @@ import type { StoreError } from '../../store/index.ts';
 import type { Lineage, MemberInfo, Transport, TransportHandlers } from '../../transport/index.ts';
 import type { Wal } from '../../wal/index.ts';
 import { HeldTakes, type WatchHub } from '../../watch/index.ts';
-import { refuseHeldFounding } from '../membership/founding.ts';
 import { Bystanders } from '../state/bystanders.ts';
 import { MemberState } from '../state/state.ts';
 import { accessView } from './access-view.ts';
@@ -324,7 +323,6 @@ export class Member {
     const pacer = new Pacer(io.clock);
     const state = await MemberState.open({ ...place, ...io, engines, pacer, pauses, kvLimits });
     try {
-      if (config.holdsLevel) refuseHeldFounding(state.machine);
       const wal = await openLog(options, state, onFailure);
       state.timers = options.timers ?? null;
       return new Member(options, { state, wal, pacer }, onFailure);

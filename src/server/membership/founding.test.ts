@@ -10,7 +10,7 @@ import {
 import { hex } from '../../lib/index.ts';
 import type { Lineage } from '../../transport/index.ts';
 import { seededRandom } from '../../transport/testing/index.ts';
-import { Founding, knownLife, lineageOf, refuseHeldFounding } from './founding.ts';
+import { Founding, knownLife, lineageOf } from './founding.ts';
 
 const BLANK = NEW_CLUSTER;
 const MET: ClusterState = { level: LEVEL_MAX, life: null };
@@ -27,7 +27,6 @@ class Scene {
   readonly lines: string[] = [];
   leads = true;
   isCurrent = true;
-  heirs: bigint[] = [];
   /** Members that were seen, and have gone. */
   gone: bigint[] = [];
   /** The callback of the proposal in flight; null: a proposal ends at once. */
@@ -54,9 +53,6 @@ class Scene {
       isDiskShort: () => false,
       isDiskFull: () => false,
       leads: () => this.leads,
-      handOver: (mayLead) => {
-        this.heirs = this.others.filter(mayLead);
-      },
       isCurrent: () => this.isCurrent,
       isConnected: (id) => this.peers.has(id) && !this.gone.includes(id),
       lineageOf: (id) => this.peers.get(id) ?? null,
@@ -111,9 +107,9 @@ class Scene {
 let scene: Scene;
 
 const RAISE = hex(encodeClusterCommand({ level: LEVEL_MAX, life: null, isProvisional: false }));
-const GIVE_LIFE = '000800';
-const RAISE_TO_MIN = '000700';
-const KEEP_FOUNDING = '000810';
+const GIVE_LIFE = '000900';
+const RAISE_TO_MIN = '000800';
+const KEEP_FOUNDING = '000910';
 
 /** The lineage of a member of the previous release. */
 function previous(cluster: ClusterState): Lineage {
@@ -185,7 +181,7 @@ test('a cluster keeps its level until its last member of the previous release is
   scene.peers.set(3n, previous(cluster));
   expect([scene.next(), scene.command()]).toEqual([[], ['runs']]);
   expect(scene.founding.awaited).toEqual([
-    { memberId: 3n, cause: 'build', reason: 'its build knows level 7 only: upgrade it' },
+    { memberId: 3n, cause: 'build', reason: 'its build knows level 8 only: upgrade it' },
   ]);
   scene.clock.advance(600_000);
   scene.founding.look();
@@ -231,10 +227,7 @@ test('a leader that still replays its log does not take the cluster for a new on
 test('a founding beside the previous release never gets a level that stops that member', () => {
   scene = new Scene();
   scene.peers.set(2n, previous(BLANK));
-  expect([scene.next(), scene.command(), scene.heirs]).toEqual([[], ['refused'], [2n]]);
-  scene.ends = null;
-  scene.gone = [2n];
-  expect(scene.next()).toEqual([KEEP_FOUNDING]);
+  expect(scene.next()).toEqual(['000810']);
   scene.meet(3n, BLANK);
   expect(scene.next()).toEqual([RAISE_TO_MIN]);
 });
@@ -292,7 +285,7 @@ test("a life that awaits its revision gets it before a client's command", () => 
   const life = { ...LIFE, isProvisional: true, awaitsRevision: true } as const;
   scene = new Scene({ level: LEVEL_MAX, life });
   const fates = scene.command();
-  expect([scene.proposed, fates]).toEqual([[expect.stringMatching(/^000808/)], []]);
+  expect([scene.proposed, fates]).toEqual([[expect.stringMatching(/^000908/)], []]);
   scene.apply({ level: LEVEL_MAX, life: { ...LIFE, id: 'b'.repeat(32), previous: LIFE.id } });
   expect(fates).toEqual(['runs']);
 });
@@ -334,12 +327,9 @@ test('a new cluster gets the newest level, also with a hold', () => {
   expect(scene.proposed).toEqual([hex(command)]);
 });
 
-test('a hold is refused only for a founding cluster with writes at the first level', () => {
-  expect(() => refuseHeldFounding({ ...BLANK, revision: 2 })).toThrow('could not roll back');
-  for (const state of [
-    { ...BLANK, revision: 1 },
-    { ...FOUNDING, revision: 2 },
-  ]) {
-    expect(() => refuseHeldFounding(state)).not.toThrow();
-  }
+test('the end of a founding keeps the level at which the cluster has served', () => {
+  const served = { ...FOUNDING, level: LEVEL_MIN };
+  scene = new Scene(served, true);
+  for (const id of scene.others) scene.meet(id, served);
+  expect(scene.next()).toEqual([RAISE_TO_MIN]);
 });

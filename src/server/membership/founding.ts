@@ -10,7 +10,7 @@ import {
   LEVEL_MIN,
 } from '../../kv/index.ts';
 import { hex } from '../../lib/index.ts';
-import { type Awaited, ConfigError } from '../../member/index.ts';
+import type { Awaited } from '../../member/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import { conflictBetween, type Lineage } from '../../transport/index.ts';
 import type { WalRecovery } from '../../wal/index.ts';
@@ -90,8 +90,6 @@ export interface FoundingParts {
   readonly givenUp: () => readonly MemberId[];
   /** Sends this member's lineage to all peers. */
   readonly tell: (lineage: Lineage) => void;
-  /** Lets one of these members lead. */
-  readonly handOver: (mayLead: (id: MemberId) => boolean) => void;
   /** Puts the command into the log. `done` is called once, however it ends. */
   readonly propose: (command: Uint8Array, done: () => void) => void;
 }
@@ -281,17 +279,13 @@ export class Founding {
 
   /** Ends the founding if all founders were seen. Otherwise it lets the cluster serve meanwhile. */
   #meetFounders(): ClusterCommand | null {
-    const { state, others, givenUp, lineageOf, isConnected } = this.#parts;
+    const { state, others, givenUp, lineageOf } = this.#parts;
     this.#await(() => null);
-    const previous = others().filter((id) => (lineageOf(id)?.levelMax ?? LEVEL_MAX) < LEVEL_MAX);
-    if (this.#awaited.every(({ memberId }) => givenUp().includes(memberId))) {
-      return raiseTo(previous.length > 0 ? LEVEL_MIN : LEVEL_MAX);
-    }
-    if (state.machine.level >= LEVEL_MIN) return null;
-    if (!previous.some(isConnected)) return { ...raiseTo(LEVEL_MAX), isFounding: true };
-    // Such a member cannot store that the founding goes on, but it can lead at the first level.
-    this.#parts.handOver((id) => previous.includes(id));
-    return null;
+    const isEnd = this.#awaited.every(({ memberId }) => givenUp().includes(memberId));
+    // A cluster that already serves keeps its level, because a member may hold it.
+    if (state.machine.level >= LEVEL_MIN) return isEnd ? raiseTo(state.machine.level) : null;
+    const hasPrevious = others().some((id) => (lineageOf(id)?.levelMax ?? LEVEL_MAX) < LEVEL_MAX);
+    return { ...raiseTo(hasPrevious ? LEVEL_MIN : LEVEL_MAX), ...(!isEnd && { isFounding: true }) };
   }
 
   /** A member that was not seen yet may hold the level too, but it is awaited anyway. */
@@ -345,20 +339,6 @@ export class Founding {
       waitsFor: this.#awaited.map(({ memberId, reason }) => `${memberId.toString(16)}: ${reason}`),
     });
   }
-}
-
-/**
- * Only the newest level lets a founding cluster serve, so a hold cannot keep its rollback open.
- * A cluster that this build has begun takes no write at the first level.
- * @throws ConfigError
- */
-export function refuseHeldFounding(state: ClusterState & { readonly revision: number }): void {
-  if (!state.isFounding || state.level >= LEVEL_MIN || state.revision <= 1) return;
-  throw new ConfigError(
-    '--hold-feature-level: the founders of this cluster have never all met, so it could not roll ' +
-      "back: on the previous release, start or remove the members that 'quorate status' names. " +
-      'Or leave the flag out',
-  );
 }
 
 function raiseTo(level: number): ClusterCommand {

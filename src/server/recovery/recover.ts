@@ -229,7 +229,6 @@ async function begin(
     keepsMembers: true,
     revisionBump,
     historyUntil,
-    holdsLevel: level < LEVEL_MAX,
   });
   for (const { table, key, value } of rows) store.put(table, key, value);
   await settled((done) => state.flush(done));

@@ -54,11 +54,11 @@ async function force({ options: settings, config, io: { log } }: ForceParts): Pr
     const refusal = refusalOf(facts);
     if (refusal !== null) throw new ConfigError(`${FLAG}: refused, because ${refusal}`);
     const plan = { type: 'recover' } as const;
-    const { bump, endsHistory } = raiseOf(plan, facts, { settings });
+    const { bump, endsHistory } = raiseOf(plan, facts);
     const { kept } = await repair.carryOut(plan, facts, bump);
     log.warn(`${FLAG}: a cluster of its own now. From now on, ${LEAVE_OUT}`, {
       kept,
-      compactsHistory: endsHistory !== null,
+      compactsHistory: endsHistory,
       neverStartAgain: facts.peers.map(({ name, url }) => `${name}=${url}`),
     });
   } finally {

@@ -1,7 +1,6 @@
-import { LEVEL_MAX, type RevisionBump } from '../../kv/index.ts';
+import type { RevisionBump } from '../../kv/index.ts';
 import { ConfigError } from '../../member/index.ts';
 import { shortRevision } from '../membership/raised-revision.ts';
-import type { ServerOptions } from '../settings/options.ts';
 import type { Content, OwnCopy, RepairFacts } from './facts.ts';
 import type { RepairPlan } from './plan.ts';
 
@@ -14,29 +13,25 @@ export interface RevisionFlags {
 export interface RevisionRaise {
   readonly change: 'long' | 'short' | 'kept';
   readonly bump: RevisionBump;
-  /** Why the raise compacts the whole history; null if it does not. */
-  readonly endsHistory: 'heldLevel' | 'doubtfulCopy' | null;
+  /** The raise compacts the whole history, because the copy may differ from what clients saw. */
+  readonly endsHistory: boolean;
 }
 
 /** How a repair raises the revision of a new life at this moment. @throws ConfigError */
 export function raiseOf(
   plan: RepairPlan,
   facts: RepairFacts,
-  { settings, flags = {} }: { readonly settings: ServerOptions; readonly flags?: RevisionFlags },
+  flags: RevisionFlags = {},
 ): RevisionRaise {
-  if (flags.keepRevision) return { change: 'kept', bump: 0, endsHistory: null };
-  const content = contentOf(facts, plan);
-  const kept = content?.revision ?? 0;
-  const isHeld = settings.holdFeatureLevel === true && content?.cluster.level !== LEVEL_MAX;
+  if (flags.keepRevision) return { change: 'kept', bump: 0, endsHistory: false };
+  const kept = contentOf(facts, plan)?.revision ?? 0;
   const { own } = facts;
-  const isDoubtful =
+  const endsHistory =
     plan.type === 'recover' && own.type === 'copy' && certainRevision(own.copy) === undefined;
-  const endsHistory = isHeld ? 'heldLevel' : isDoubtful ? 'doubtfulCopy' : null;
   const short = shortRevision(0, Date.now());
   const floor = flags.shortRevision ? kept : highestRevision(facts);
   if (short !== null && !flags.longRevision && short > floor) {
-    // The leader of a held feature level may know only long revisions.
-    return { change: 'short', bump: isHeld ? short - kept : 'short', endsHistory };
+    return { change: 'short', bump: 'short', endsHistory };
   }
   if (!flags.shortRevision) return { change: 'long', bump: 'auto', endsHistory };
   const said = `revision ${kept} is too high for that, or the clock is wrong`;

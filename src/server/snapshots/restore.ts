@@ -1,10 +1,9 @@
 import { createHash } from 'node:crypto';
 import { realPath, silentLog, systemClock, systemDisk } from '../../io/index.ts';
 import {
-  clusterOf,
   configurationRow,
+  FIRST_LEVEL_OF,
   type KvPosition,
-  LEVEL_MAX,
   membersIn,
   PACKED_TABLES,
   positionOf,
@@ -252,12 +251,6 @@ async function beginLife(
   { config, bumpRevision }: { readonly config: ServerConfig; readonly bumpRevision: RevisionBump },
 ): Promise<KvPosition & { readonly life: string }> {
   const get: RowLookup = (table, key) => engine.get(table, key);
-  if (bumpRevision === 'short' && config.holdsLevel && clusterOf(get).level < LEVEL_MAX) {
-    throw new ConfigError(
-      '--hold-feature-level: the held level can only raise the revision to 16 digits: add ' +
-        '--bump-revision auto, or restore without the hold',
-    );
-  }
   const conf = new ByteWriter();
   encodeConfState(conf, config.confState);
   const life = provisionalLife(positionOf(get), config, bumpRevision);
@@ -266,7 +259,6 @@ async function beginLife(
     ...provisionalLifeRows(get, life, {
       revisionBump: bumpRevision,
       historyUntil: positionOf(get).revision,
-      holdsLevel: config.holdsLevel,
     }),
   ];
   await settled((done) => engine.commit(rows, done));
@@ -279,11 +271,11 @@ async function beginLife(
  */
 function provisionalLife(
   { index, term, revision, stateHash }: KvPosition,
-  { clusterId, holdsLevel }: ServerConfig,
+  { clusterId }: ServerConfig,
   bumpRevision: RevisionBump,
 ): string {
-  // A hold changes the rows of a raise by the leader.
-  const level = typeof bumpRevision === 'number' || holdsLevel ? [] : [LEVEL_MAX];
+  // A raise by the leader brings this level. Builds that write the same rows get the same life.
+  const level = typeof bumpRevision === 'number' ? [] : [FIRST_LEVEL_OF.revisionGaps];
   const facts = [index, term, revision, stateHash, clusterId, bumpRevision, ...level];
   return createHash('sha256').update(facts.join(' ')).digest('hex').slice(0, 32);
 }

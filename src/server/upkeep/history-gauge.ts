@@ -10,6 +10,11 @@ export function weightOf({ key, after, rest }: ChangeStart): number {
   return storedBytesOf(key, (after?.value.length ?? 0) + (rest?.bytes ?? 0));
 }
 
+/** The same without its chunks. */
+function rowWeightOf(change: ChangeStart): number {
+  return change.isChunked ? storedBytesOf(change.key, 0) : weightOf(change);
+}
+
 /**
  * Reads the history once, and then follows it, to tell live data from old versions. It weighs rows,
  * not pages, so only the proportions of its sums are meaningful.
@@ -60,25 +65,27 @@ export class HistoryGauge {
     this.#queueBytes = rows.queueBytes;
     const seen = [];
     let [bytes, isAll] = [0, true];
-    for (const { id, change, rest } of rows.history(this.#next, { isSkimmed: true })) {
+    for (const { id, change } of rows.starts(this.#next)) {
       isAll = seen.length < STEP.rows && bytes < STEP.bytes;
       if (!isAll) break;
-      const weight = weightOf({ ...change, rest });
-      seen.push({ id, weight, before: change.before, isDeletion: change.after === null });
-      bytes += weight;
+      const { before, after, isChunked } = change;
+      seen.push({ id, weight: weightOf(change), before, isDeletion: after === null, isChunked });
+      bytes += rowWeightOf(change);
     }
-    for (const { id, weight, before, isDeletion } of seen) {
+    for (const { id, weight, before, isDeletion, isChunked } of seen) {
       if (id.revision > this.#next.revision) this.#finish(id.revision - 1);
       const old = before.type === 'absent' ? null : rows.startOf(before.by);
       const replaced = old === null || old.after === null ? 0 : weightOf(old);
       this.#liveBytes += (isDeletion ? 0 : weight) - replaced;
+      // An append goes on using the chunks of the version that it replaces.
+      const freed = old !== null && old.after !== null && isChunked ? rowWeightOf(old) : replaced;
       // Only the last change of a key has a row in an index.
-      if (old !== null) this.#deadBytes += replaced - storedBytesOf(old.key, 0) / 2;
+      if (old !== null) this.#deadBytes += freed - storedBytesOf(old.key, 0) / 2;
       if (isDeletion) this.#deadBytes += weight;
       if (isDeletion && old !== null)
         this.#deadBytes += rows.deletedQueueBytes(old.key, id.revision);
       this.#next = { revision: id.revision, sub: id.sub + 1 };
-      bytes += replaced;
+      bytes += freed;
       if (bytes >= 2 * STEP.bytes) return;
     }
     if (isAll) this.#finish(rows.span.revision);

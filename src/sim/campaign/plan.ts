@@ -169,7 +169,7 @@ function drawSequels(seed: number, changes: PlanChanges): Sequels {
   };
 }
 
-/** Every second run compacts in tiny steps, unless the plan is customized. */
+/** Every second run compacts in tiny steps and has tiny chunks, unless its plan is customized. */
 export function drawKvLimits(seed: number, changes: PlanChanges): KvLimits | undefined {
   const stream = new Stream(seed, 'plan kv limits');
   const drawn = stream.chance(0.5) && !isCustomized(changes);
@@ -179,6 +179,8 @@ export function drawKvLimits(seed: number, changes: PlanChanges): KvLimits | und
     compactionRowsPerBatch: 1,
     compactionRowsPerBatchMax: 2,
     compactionWindowRowsMax: stream.pick([5, 25, 1_000]),
+    chunkedBytesMin: stream.pick([1, 30]),
+    chunkBytes: stream.pick([1, 25, 100]),
   };
 }
 

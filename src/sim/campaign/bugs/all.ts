@@ -1,6 +1,7 @@
 import { ACCESS_BUGS } from './access.ts';
 import type { Bug } from './bug.ts';
 import { CALL_BUGS } from './calls.ts';
+import { CHUNK_BUGS } from './chunks.ts';
 import { DISK_BUGS } from './disk.ts';
 import { FORWARDING_BUGS } from './forwarding.ts';
 import { FOUNDER_BUGS } from './founders.ts';
@@ -45,6 +46,7 @@ export const BUGS: readonly Bug[] = [
   ...WATCH_BUGS,
   ...ACCESS_BUGS,
   ...SPACE_BUGS,
+  ...CHUNK_BUGS,
   ...SLOWNESS_BUGS,
   ...RESOURCE_BUGS,
 ];

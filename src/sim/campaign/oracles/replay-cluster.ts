@@ -7,7 +7,7 @@ const MEMBER_COMMAND = 2;
 const IS_PROVISIONAL = 2;
 const LIFE_BYTES = 16;
 /** A leader raises the cluster to this level before its first command. */
-const LEVEL_MIN = 7;
+const LEVEL_MIN = 8;
 const QUEUES_LEVEL = 8;
 
 /** Feature level and life of the cluster, by the rules of docs/internals/STATE.md. */

@@ -8,47 +8,16 @@ import { Prng } from '../../src/lib/index.ts';
 import * as recipes from '../../src/recipes/index.ts';
 import { installProgram, until } from '../examples/application.ts';
 import { type Builds, MixedBuild } from './mixed-build.ts';
+import { expectLogs, Producer, WORKER } from './queue-load.ts';
 
-const WORKER = 'test/upgrade/queue-worker.js';
 const MEMBERS = ['m1', 'm2', 'm3'];
 const BACKLOG = sized({ quick: 8_000, full: 50_000 });
 const FLOWS = Array.from({ length: 10 }, (_, at) => `flow-${at}`);
 const UPGRADE = 'upgrade this program';
 
-/** Adds jobs through the released build, until it is refused. */
-class OldProducer {
-  /** The acknowledged jobs, by the key to which they append their ids, in order. */
-  readonly logs = new Map<string, string[]>();
-  readonly #jobs: recipes.Queue;
-  #count = 0;
-
-  constructor(jobs: recipes.Queue) {
-    this.#jobs = jobs;
-  }
-
-  async add(): Promise<void> {
-    const at = this.#count++;
-    const [id, group] = [`j${at}`, at % 3 === 0 ? `g${at % 40}` : null];
-    const lanes = at % 3 === 1 && { group: `lanes-${id.length}`, groupConcurrency: 3 };
-    const options = group === null ? lanes || { delayMs: at % 7 } : { group };
-    await this.#jobs.add({ failsOnce: at % 100 === 0 }, { id, ...options });
-    const key = `log/${group ?? (lanes ? lanes.group : id)}`;
-    this.logs.getOrInsert(key, []).push(id);
-  }
-
-  /** Resolves with the error that has ended it. */
-  async run(): Promise<unknown> {
-    try {
-      for (;;) await this.add().then(() => sleep(5));
-    } catch (error) {
-      return error;
-    }
-  }
-}
-
 /**
- * Released programs work while the members roll. Then their worker dies, and workers of this build
- * are killed again and again while they convert the backlog.
+ * Programs of 0.9.0, the `released` build here, fill queues in their format. Then their worker dies,
+ * and workers of this build are killed again and again while they convert the backlog.
  */
 export async function migrateThroughKills(builds: Builds, directory: string): Promise<void> {
   const mixed = new MixedBuild(directory, builds);
@@ -59,29 +28,25 @@ export async function migrateThroughKills(builds: Builds, directory: string): Pr
   const released = createRequire(builds.released);
   const old: typeof recipes = released('../recipes/index.js');
   const options = { endpoints, requestTimeoutMs: 60_000 };
-  await using clerk = await Clerk.connect(options);
   const oldClerk: Clerk = await released('../client/index.js').Clerk.connect(options);
   onTestFinished(() => oldClerk.close());
   const oldProgram = await installProgram(WORKER, builds.released);
   const program = await installProgram(WORKER, builds.present);
-  const [jobs, flows] = [recipes.queue(clerk, 'q'), recipes.queue(clerk, 'flows')];
   const [oldJobs, oldFlows] = [old.queue(oldClerk, 'q'), old.queue(oldClerk, 'flows')];
 
   const oldWorker = oldProgram.runAt(endpoints, 'q', 'flows');
-  const producer = new OldProducer(oldJobs);
+  const producer = new Producer([oldJobs]);
   const producing = producer.run();
   for (const id of FLOWS) await oldFlows.add(null, { id });
+  await Promise.all(MEMBERS.map((member) => cluster.kill(member)));
+  for (const member of MEMBERS) mixed.use(member, 'present');
+  await Promise.all(MEMBERS.map((member) => cluster.restart(member)));
+  await using clerk = await Clerk.connect(options);
+  const [jobs, flows] = [recipes.queue(clerk, 'q'), recipes.queue(clerk, 'flows')];
   const early = program.runAt(endpoints, 'q');
-  for (const member of MEMBERS) {
-    for (const call of [() => jobs.add({}), () => jobs.counts()])
-      await expect(call()).rejects.toThrow('upgrade all members');
-    await cluster.kill(member);
-    mixed.use(member, 'present');
-    await cluster.restart(member);
-  }
   await expect.poll(() => jobs.counts().catch(String)).toContain('has a worker of quorate 0.9.0');
   await expect(jobs.add({})).rejects.toThrow('has a worker of quorate 0.9.0');
-  expect(early.lines).toEqual([expect.stringContaining('a worker waits')]);
+  await expect.poll(() => early.lines).toEqual([expect.stringContaining('a worker waits')]);
   expect(await early.kill()).toBe('SIGKILL');
 
   await until(async () => (await oldFlows.counts()).delayed === FLOWS.length);
@@ -164,23 +129,4 @@ async function expectRefusals(old: recipes.Queue): Promise<void> {
   };
   for (const [name, call] of Object.entries(calls))
     await expect.soft(call(), name).rejects.toThrow(UPGRADE);
-}
-
-/** Each acknowledged job has committed once, and those of an ordered group in order. */
-async function expectLogs(clerk: Clerk, wanted: ReadonlyMap<string, string[]>): Promise<void> {
-  const jobs = recipes.queue(clerk, 'q');
-  const isDrained = async () => {
-    const { ready, waiting, delayed, running } = await jobs.counts();
-    return ready + waiting + delayed + running === 0;
-  };
-  await expect.poll(isDrained, { timeout: 300_000, interval: 200 }).toBe(true);
-  const found = new Map<string, string[]>();
-  for await (const { key, value } of clerk.scan({ prefix: 'log/' }))
-    found.set(key, value.trim().split(' '));
-  const byAdd = (a: string, b: string): number => Number(a.slice(1)) - Number(b.slice(1));
-  for (const [key, ids] of wanted) {
-    const log = found.get(key) ?? [];
-    expect(key.startsWith('log/g') ? log : log.toSorted(byAdd), key).toEqual(ids.toSorted(byAdd));
-  }
-  expect(found.size).toBe(wanted.size);
 }
