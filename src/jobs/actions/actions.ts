@@ -3,7 +3,6 @@ import type { CallOptions, Condition, Entry, Step } from '../../client/index.ts'
 import { failPreparation, jobCondition } from '../../client/internal.ts';
 import { EMPTY_BYTES, equalBytes } from '../../lib/index.ts';
 import {
-  bodyOf,
   callOf,
   dataOf,
   encode,
@@ -26,6 +25,7 @@ import {
   workerNameOf,
 } from '../format/index.ts';
 import type { Access, Found } from '../records/access.ts';
+import { isEarly } from '../records/due-times.ts';
 import { QUEUE_LIMITS } from '../records/limits.ts';
 import { tellParent } from '../records/parents.ts';
 import { chosenKeepMs, keepsHistory, readSettings } from '../records/settings.ts';
@@ -131,7 +131,7 @@ export function rescheduleJob(
     if (mark === null && !isReady && (record.state !== 'delayed' || record.dueMs === 0))
       return null;
     // The body of a job that an event has woken still names its waits.
-    const isWoken = isReady && Number(place.job.dueMs) > Date.now();
+    const isWoken = isReady && Number(place.job.dueMs) > Date.now() && !isEarly(place.job);
     const job = isWoken ? { ...place.job, ...NO_WAITS } : place.job;
     const shown: Partial<StoredJob> = mark?.waits ?? job;
     const awaited = shown.isDeferred ? undefined : (shown.sleep ?? shown.retryingStep);
@@ -169,7 +169,8 @@ export function rescheduleJob(
       const put = keys.checkpointsOf(id, order, moved.section) + name;
       // No event wakes a job that has been ready, so its handler must ask for them again.
       const ms = isReady && job.waitsFor !== undefined ? Date.now() : Math.min(dueMs, ...others);
-      return along(moveTo(ms), [{ put, value: encode({ ...row, dueMs }) }]);
+      const wokenMs = delayMs > 0 ? undefined : dueMs;
+      return along(moveTo(ms), [{ put, value: encode({ ...row, dueMs, wokenMs }) }]);
     }
     if (sleep !== undefined) return null;
     // The job names no sleep, or it still has the name of an earlier one.
@@ -188,10 +189,15 @@ function mayHaveLost(sleep: { atMs: number; createRevision: number }, rows: JobR
 
 function delayUntil(place: Located, dueMs: number): Move {
   const { awaits, losses, state } = place.record;
-  const job = { ...place.job, dueMs, ...(state === 'ready' && { waitsFor: undefined }) };
+  const job: StoredJob = {
+    ...place.job,
+    dueMs,
+    delayMsMax: place.job.deduplication === undefined ? undefined : null,
+    ...(state === 'ready' && { waitsFor: undefined }),
+  };
   // A new body would erase the loss of a worker, which the next run must count.
-  const body = losses > 0 ? EMPTY_BYTES : bodyOf(job);
-  return fenced(place, requeue(place, { dueMs, awaits, body, status: EMPTY_BYTES }));
+  const kept = { status: EMPTY_BYTES, ...(losses > 0 && { body: EMPTY_BYTES }) };
+  return fenced(place, requeue({ ...place, job }, { dueMs, awaits, ...kept }));
 }
 
 /** An idle run has its times in memory. So its job becomes ready, and the next run reads them. */

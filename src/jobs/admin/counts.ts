@@ -12,6 +12,7 @@ import {
   storedEventOf,
 } from '../format/index.ts';
 import { type Access, type JobQuery, lengthsOf, readStep } from '../records/access.ts';
+import { isEarly, unparked } from '../records/due-times.ts';
 import { QUEUE_LIMITS } from '../records/limits.ts';
 import { unknownNamesDueMs } from '../records/wait-reason.ts';
 import { type LongRun, longestRuns, type Survey } from './runs.ts';
@@ -43,7 +44,7 @@ export interface QueueSummary extends QueueCounts {
   readonly isPaused: boolean;
   /** The start of the longest wait among the next jobs that lack only a worker; null for none. */
   readonly waitingSince: Date | null;
-  /** Delayed jobs whose time has come. The leader makes them ready at once, so it is mostly 0. */
+  /** Delayed jobs whose time has come. They become ready at once, so it is mostly 0. */
   readonly due: number;
   /**
    * Null unless a run has lasted for some seconds. It is
@@ -110,7 +111,8 @@ export async function examineQueue(queue: Access, onUnreadable?: () => void) {
   const nowMs = Date.now();
   const survey = { queue, nowMs, tolerate };
   const delayed = lengths.delayed === 0 ? [] : await sample(survey, { list: 'delayed' });
-  const overdue = delayed.map(({ record }) => record.dueMs).filter((ms) => ms > 0 && ms <= nowMs);
+  const dueTimes = delayed.map(({ record }) => unparked(record.dueMs));
+  const overdue = dueTimes.filter((ms) => ms > 0 && ms <= nowMs);
   if (lengths.delayed > SAMPLED_JOBS)
     delayed.push(...(await sample(survey, { list: 'delayed', fromMs: unknownNamesDueMs(nowMs) })));
   // Workers put back a job whose name they lack. It waits for a worker, although it is delayed.
@@ -174,10 +176,12 @@ async function* nextReady(survey: Survey, list: 'ahead' | 'ready'): AsyncGenerat
   }
 }
 
-/** A job is ready before its due time only if an event has woken it. */
+/** A job is ready before its due time if an event or a wrong clock has woken it. */
 async function readySinceMs(survey: Survey, { job, order }: Located): Promise<number> {
   const { queue, nowMs, tolerate } = survey;
   if (job.dueMs === undefined || job.dueMs <= nowMs) return job.dueMs ?? job.addedMs;
+  if (isEarly(job)) return Number.POSITIVE_INFINITY;
+  if (job.waitsFor === undefined) return nowMs;
   const newest = { sortBy: 'modRevision', descending: true, limit: 1 } as const;
   let sinceMs = job.addedMs;
   for (const each of [order, fanOutOrder(order)]) {

@@ -29,6 +29,7 @@ import {
   KEYS_PER_READ,
   LISTED_CHARACTERS_MAX,
 } from '../records/access.ts';
+import { unparked } from '../records/due-times.ts';
 import { QUEUE_LIMITS } from '../records/limits.ts';
 import {
   filled,
@@ -295,7 +296,7 @@ async function readListed(queue: Access, place: Located): Promise<ListedJob> {
   const idle = runsOf(job) >= IDLE_RUNS_MIN ? (await readIdleMark(queue, place))?.waits : null;
   const state = idle ? 'delayed' : record.state;
   const { error = null, stack = null } = job;
-  const dueMs = (state === 'delayed' && (idle?.dueMs ?? record.dueMs)) || null;
+  const dueMs = (state === 'delayed' && (idle?.dueMs ?? unparked(record.dueMs))) || null;
   // The state machine ends a wait without a change of the body.
   const waits: Partial<StoredJob> = dueMs === null ? {} : (idle ?? job);
   // The cause of an unusual wait replaces the error, and has no time.

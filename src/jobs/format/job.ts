@@ -143,6 +143,10 @@ export function childSignal(name: string): Uint8Array {
   return briefConcat(OF_CHILD, utf8Bytes(name));
 }
 
+export function isChildSignal(name: Uint8Array): boolean {
+  return name[0] === OF_CHILD[0];
+}
+
 function rowFor(keys: Keys, id: string, value: Uint8Array): { key: string; value: string } {
   return { key: `${keys.root}id/${id}`, value: textIn(value) };
 }

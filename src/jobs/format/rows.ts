@@ -46,6 +46,8 @@ export interface StoredWait extends Ordered {
   readonly atMs: number;
   /** The end of the sleep, or the timeout. */
   readonly dueMs: number;
+  /** If it equals `dueMs`, an operator has ended the sleep. */
+  readonly wokenMs?: number | undefined;
   /** The handler has seen its end. */
   readonly isOver?: boolean;
   readonly endedMs?: number;
@@ -68,6 +70,8 @@ export interface StoredAttempts extends Ordered {
   readonly errorFields?: Record<string, unknown> | undefined;
   /** The start of the next attempt. */
   readonly dueMs?: number | undefined;
+  /** If it equals `dueMs`, an operator has ended the pause. */
+  readonly wokenMs?: number | undefined;
   /** The handler began another step after it saw this step's failure. */
   readonly isHandled?: true;
   /** A `retry` has left this step in doubt. The rows that showed the reason may be gone. */

@@ -16,12 +16,18 @@ export interface JobBody {
   readonly policy?: JobPolicy | undefined;
   /** A worker has put it back, because it lacks the job's name. */
   readonly isDeferred?: true | undefined;
+  /** The wall time at which that pause ends. */
+  readonly deferredMs?: number | undefined;
   /** The job's takes when this was stored. Any further one before the present has left no word. */
   readonly takes?: number | undefined;
   /** Ended calls of the handler. Read it with `runsOf`. */
   readonly runs?: number | undefined;
   /** The job could not run before this wall time. */
   readonly dueMs?: number | undefined;
+  /** If it equals `dueMs`, a process has made the job ready, whatever the clocks of others say. */
+  readonly wokenMs?: number | undefined;
+  /** That of a delayed add with `deduplication`; null for no limit. 0.10.0 stored none. */
+  readonly delayMsMax?: number | null | undefined;
   /** The last failure. */
   readonly error?: string | undefined;
   readonly stack?: string | undefined;
@@ -239,6 +245,8 @@ interface StoredWorker {
   /** The names of its handlers. Without them, it may know any name. */
   readonly names?: readonly string[] | undefined;
   readonly failureQueue?: string | undefined;
+  /** It can wake jobs by its own clock. */
+  readonly wakes?: true | undefined;
 }
 
 type Mark =

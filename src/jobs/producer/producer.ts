@@ -130,6 +130,7 @@ export class Producer {
       keepMs: keepMs ?? (hasGivenId ? GIVEN_ID_KEEP : undefined),
       keepHistory,
       dueMs: waitMs > 0 ? dueAfter(waitMs) : undefined,
+      delayMsMax: waitMs > 0 && deduplication ? (deduplication.delayMsMax ?? null) : undefined,
       trace,
       parent,
       name,

@@ -3,6 +3,7 @@ import { queueResultOf } from '../../client/internal.ts';
 import { grouped } from '../../work/index.ts';
 import { type Located, locate } from '../format/index.ts';
 import { type Access, readStep } from './access.ts';
+import { unparked } from './due-times.ts';
 import { QUEUE_LIMITS } from './limits.ts';
 
 /*
@@ -94,7 +95,7 @@ export async function foremostOf(queue: Access, soonMs: number): Promise<Foremos
   const first = (fits: (record: JobRecord) => boolean) =>
     all.find(([, { record }]) => fits(record));
   const isDueSoon = ({ state, dueMs }: JobRecord): boolean =>
-    state === 'delayed' && dueMs > 0 && dueMs < Date.now() + soonMs;
+    state === 'delayed' && dueMs > 0 && unparked(dueMs) < Date.now() + soonMs;
   const lined = first(({ state }) => state === 'waiting');
   return {
     ready: first(({ state }) => state === 'ready')?.[0],

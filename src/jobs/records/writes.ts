@@ -81,15 +81,16 @@ export function requeue(
   { job, record, revision }: Located,
   how: Partial<RequeueJob> = {},
 ): RequeueJob {
+  const dueMs = Number(how.dueMs) > Date.now() ? Math.ceil(Number(how.dueMs)) : 0;
   return {
     ...MOVES.requeue,
     id: record.id,
     revision,
     priority: job.priority ?? 0,
     status: pendingStatus(job),
-    body: bodyOf({ ...job, takes: record.takes }),
+    body: bodyOf({ ...job, takes: record.takes, wokenMs: dueMs === 0 ? job.dueMs : undefined }),
     ...how,
-    dueMs: Number(how.dueMs) > Date.now() ? Math.ceil(Number(how.dueMs)) : 0,
+    dueMs,
   };
 }
 
@@ -105,20 +106,21 @@ export function ending({ record, revision }: Located, how: Partial<EndJob>): End
 
 /** The job after calls of its handler. Its next move stores that. */
 export function afterRun(job: StoredJob, changes: Partial<JobBody>): StoredJob {
-  const dueMs = job.dueMs === undefined ? undefined : Math.min(job.dueMs, Date.now());
-  return { ...withoutWaits(job), dueMs, ...changes };
+  return { ...withoutWaits(job), ...changes };
 }
 
 /** The job without the causes of its last delay. */
 export function withoutWaits<Job extends StoredJob>(job: Job): Job {
   return {
     ...job,
+    dueMs: job.dueMs === undefined ? undefined : Math.min(job.dueMs, Date.now()),
     sleep: undefined,
     retryingStep: undefined,
     waitsFor: undefined,
     suspendedBy: undefined,
     isAlone: undefined,
     isDeferred: undefined,
+    deferredMs: undefined,
     error: lastFailureOf(job),
   };
 }

@@ -1,5 +1,6 @@
 import { KvError, type RequeueJob } from '../../api/index.ts';
 import type { Condition, Step, TxnOutcome } from '../../client/index.ts';
+import { EMPTY_BYTES } from '../../lib/index.ts';
 import { hasCode, isStoreSilent, warn } from '../../work/index.ts';
 import {
   bodyOf,
@@ -9,6 +10,7 @@ import {
   failedStatus,
   fanOutOf,
   fanOutStates,
+  isChildSignal,
   type JobAddress,
   type Keys,
   type Located,
@@ -19,6 +21,7 @@ import {
   type StoredJob,
   statusOf,
 } from '../format/index.ts';
+import { isAhead, parked } from '../records/due-times.ts';
 import { QUEUE_LIMITS } from '../records/limits.ts';
 import { countEnd } from '../records/metrics.ts';
 import { tellParent } from '../records/parents.ts';
@@ -91,6 +94,8 @@ export interface Ended extends Located {
   readonly stoppingMs?: number;
   /** The handler was not called during this take. */
   readonly isUnused?: boolean;
+  /** The leader's clock has woken the job, and its replay has found nothing to do. */
+  readonly isEarly?: boolean;
 }
 
 /** Stores the job, and puts it into the queue. The mark of its last suspension goes. */
@@ -113,7 +118,8 @@ export async function postpone(
   const end = { type: 'postponed', dueMs, hasProgress: false } as const;
   const { counters } = nextState(taken.job, end, retryPolicyOf(context));
   const store = async (job: StoredJob, awaits: Suspension['awaits'], compares: Condition[]) => {
-    const move = putBack(taken, job, { dueMs: job.dueMs ?? 0, awaits });
+    const how = { dueMs: job.dueMs ?? 0, awaits };
+    const move = putBack(taken, job, taken.isEarly && isAhead(how.dueMs) ? parkedWait(how) : how);
     const { succeeded, revision } = await write(context, along(move, [], compares));
     return succeeded ? { ...taken, job, revision } : null;
   };
@@ -134,6 +140,12 @@ export async function postpone(
     [],
     [],
   );
+}
+
+/** A named event would pass the `beforeMs` of its `send`, even after the timeout of its wait. */
+function parkedWait({ dueMs, awaits }: Pick<RequeueJob, 'dueMs' | 'awaits'>): Partial<RequeueJob> {
+  const names = awaits.every(isChildSignal) ? awaits : [EMPTY_BYTES];
+  return { dueMs: parked(dueMs), awaits: names, isUnused: true };
 }
 
 /** True if the work that has just run out of time probably waited for the store. */

@@ -10,6 +10,7 @@ import {
 } from '../../client/internal.ts';
 import { check, FUNCTION, NAME } from '../../work/index.ts';
 import { type Keys, NEVER_MS, type RowIn, runsOf, type StoredWait } from '../format/index.ts';
+import { dueHere } from '../records/due-times.ts';
 import { HandlerTx } from '../records/handler-tx.ts';
 import { QUEUE_LIMITS } from '../records/limits.ts';
 import { failedStepsOf, StepError } from '../records/step-error.ts';
@@ -391,7 +392,8 @@ export class StepRunner {
       await failures.markHandled();
     }
     for (; row === null; row = store.row('steps', name)) {
-      const dueMs = store.row('retries', name)?.dueMs;
+      const paused = store.row('retries', name);
+      const dueMs = paused?.dueMs === undefined ? undefined : dueHere(paused);
       if (dueMs !== undefined) {
         await this.#idle(request, 'backoff', dueMs);
         admission.noteBackoff(dueMs);
@@ -463,7 +465,7 @@ export class StepRunner {
       store.hasProgress = true;
     }
     if (row.isOver !== true) {
-      await this.#idle(request, kind, row.dueMs ?? 0);
+      await this.#idle(request, kind, dueHere(row));
       await this.#goOn(request, 'work');
       const { value: data, isTimeout } = (kind === 'waitFor' && waits.events.get(name)) || {};
       // Null means only the timeout.

@@ -18,8 +18,8 @@ const LENT_PAUSE_MS_MIN = 50;
 export const RESUMED_IDLE_MS = { min: 2_000, max: 5 * 60_000 };
 /** A wait inside a lock is refused once the handler has been idle for so long. */
 const LOCKED_WAIT_MS = 1_000;
-/** A job that was woken early waits this long in its worker, whose clock may be behind. */
-const CLOCK_SKEW_MS = 5_000;
+/** The wall clock may jump, so no timer is longer. */
+const LOOK_MS_MAX = 5_000;
 
 /** The children for which a call of `fanOut` waits. */
 export interface AwaitedEnds {
@@ -163,22 +163,19 @@ export class Waits {
   }
 
   #stayOf({ kind, dueMs }: Wait): number {
-    const nowMs = Date.now();
     const { options } = this.#call.context;
     const { groupConcurrency } = this.#call.taken.job;
     // A job in memory counts for a limit of all workers, whether it has a slot or not.
     const isLimited = (options.globalConcurrency ?? groupConcurrency) && this.#freesSlot;
     const pauseMsMax = isLimited ? LENT_PAUSE_MS_MIN : BACKOFF_IN_MEMORY_MS_MAX;
-    if (kind === 'backoff' && dueMs - nowMs <= pauseMsMax) return dueMs;
-    // A leader whose clock is ahead would wake the job again at once.
-    return this.#call.taken.job.dueMs === dueMs ? nowMs + CLOCK_SKEW_MS : 0;
+    return kind === 'backoff' && dueMs - Date.now() <= pauseMsMax ? dueMs : 0;
   }
 
   #lookAfter(delayMs: number): void {
     if (this.#pending.size === 0) return;
     this.#timer?.cancel();
     if (delayMs === 0 && this.#expectsEvent) return this.#lookInThisTurn();
-    const pauseMs = Math.min(Math.max(1, delayMs), CLOCK_SKEW_MS);
+    const pauseMs = Math.min(Math.max(1, delayMs), LOOK_MS_MAX);
     this.#timer = setApplicationTimer(this.#call.context.clock, pauseMs, () => this.#look());
   }
 

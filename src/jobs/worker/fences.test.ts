@@ -47,6 +47,7 @@ function servicesOf(context: WorkerContext): RunServices {
     bookStart: async () => true,
     stoppedMs: () => null,
     failWorker: rethrow,
+    onParked() {},
     onFree() {},
   };
 }

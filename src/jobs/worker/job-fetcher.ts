@@ -234,7 +234,8 @@ function woken(taken: Located): Located {
     key: keys.checkpoints + textIn(row.name),
     value: textIn(row.value),
   });
-  return { ...taken, job: { ...job, dueMs: Math.min(atMs, job.dueMs ?? atMs) } };
+  const dueMs = Math.min(atMs, job.dueMs ?? atMs);
+  return { ...taken, job: { ...job, dueMs, wokenMs: dueMs } };
 }
 
 /** A take also ends at a number of bytes, although more jobs are ready. */

@@ -1,5 +1,7 @@
+import type { Entry } from '../../client/index.ts';
 import { eitherOf, hasCode, untilChange } from '../../client/internal.ts';
 import { lostError, withoutTimeout } from '../../work/index.ts';
+import { ifReadable, storedWorkerOf } from '../format/index.ts';
 import type { WorkerContext } from '../run/context.ts';
 
 /*
@@ -8,6 +10,8 @@ import type { WorkerContext } from '../run/context.ts';
  *
  *   keeper   the first worker adds the jobs of schedules, and looks after suspended and failed jobs
  *   backup   the second adds those jobs a little later, because the keeper may be frozen
+ *
+ * Both wake overdue jobs. Any other worker does so only if the two before it cannot.
  */
 
 /** A periodic task pauses so long for each read of its last round, so it adds little load. */
@@ -23,6 +27,8 @@ export type Role = (typeof LEADING_ROLES)[number] | 'other';
 /** One role of one worker, for as long as it lasts. */
 export interface Assignment {
   readonly role: Role;
+  /** It wakes overdue jobs. */
+  readonly wakes: boolean;
   /** Ends reads and waits. Writes use the worker's signal, so that their outcome is reported. */
   readonly signal: AbortSignal;
 }
@@ -37,7 +43,7 @@ export async function followRole(
 ): Promise<never> {
   const own = keys.workers + worker;
   const upToOwn = { prefix: keys.workers, to: `${own}\0` };
-  const nearest = { descending: true, keysOnly: true, limit: LEADING_ROLES.length + 1 };
+  const nearest = { descending: true, limit: LEADING_ROLES.length + 1 };
   const options = { ...withoutTimeout(signal), ...nearest };
   let assignment: Assignment | undefined;
   let end = (): void => {};
@@ -45,7 +51,9 @@ export async function followRole(
     const { entries, revision: after } = await clerk.range(upToOwn, options);
     if (entries[0]?.key !== own) throw lostError(keys.what);
     const role = LEADING_ROLES[entries.length - 1] ?? 'other';
-    if (assignment?.role !== role) {
+    const canWake = (entry: Entry) => ifReadable(() => storedWorkerOf(keys, entry))?.wakes === true;
+    const wakes = role !== 'other' || !entries.slice(1).some(canWake);
+    if (assignment?.role !== role || assignment.wakes !== wakes) {
       end();
       const ended = new AbortController();
       const either = eitherOf(signal, ended.signal);
@@ -53,7 +61,7 @@ export async function followRole(
         ended.abort();
         either.release();
       };
-      assignment = { role, signal: either.signal };
+      assignment = { role, wakes, signal: either.signal };
       start(assignment);
     }
     const from = entries[LEADING_ROLES.length]?.key ?? keys.workers;

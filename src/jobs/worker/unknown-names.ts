@@ -11,6 +11,7 @@ import {
   storedWorkerOf,
 } from '../format/index.ts';
 import { PARALLEL_READS } from '../records/access.ts';
+import { isAhead, parked } from '../records/due-times.ts';
 import {
   DEFERRAL_PAUSE,
   lastFailureOf,
@@ -71,7 +72,11 @@ export class UnknownNames {
     const nowMs = Date.now();
     const error = lastFailureOf(taken.job) ?? said;
     const job = { ...withoutWaits(taken.job), error, isDeferred: true } as const;
-    const until = (dueMs: number) => putBack({ ...taken, isUnused: true }, job, { dueMs });
+    const isEarly = isAhead(taken.job.deferredMs ?? 0);
+    const until = (deferredMs: number) => {
+      const dueMs = isEarly ? parked(deferredMs) : deferredMs;
+      return putBack({ ...taken, isUnused: true }, { ...job, deferredMs }, { dueMs });
+    };
     if (!mayKnow(taken.job)) {
       const move = along(until(unknownNamesDueMs(nowMs)), [], [condition]);
       if ((await write(context, move)).succeeded) return;
@@ -81,7 +86,7 @@ export class UnknownNames {
 
   /** Removes the cause of the wait from a job that has found its handler. */
   async clear(taken: Located): Promise<void> {
-    const job = { ...taken.job, isDeferred: undefined, error: lastFailureOf(taken.job) };
+    const job = { ...withoutWaits(taken.job), isAlone: taken.job.isAlone };
     const texts = { status: pendingStatus(job), body: bodyOf(job) };
     const move = { ...MOVES.report, id: taken.record.id, revision: taken.revision, ...texts };
     await write(this.#context, fenced(taken, move));
@@ -109,7 +114,8 @@ export class UnknownNames {
 export async function wakeKnownNames(context: WorkerContext): Promise<void> {
   const firstMs = unknownNamesDueMs(Date.now());
   // A worker whose clock is ahead may have chosen the second time.
-  for (const fromMs of [firstMs, unknownNamesDueMs(firstMs)]) {
+  const times = [firstMs, unknownNamesDueMs(firstMs)];
+  for (const fromMs of [...times, ...times.map(parked)]) {
     const query = { list: 'delayed', fromMs, limit: PARALLEL_READS } as const;
     for await (const { places } of accessOf(context).pages(query)) {
       const moves = places

@@ -11,6 +11,7 @@ import { isOfStore, watchForOutage, withoutTimeout } from '../../work/index.ts';
 import { encode, type Located, workerNameOf } from '../format/index.ts';
 import { openQueue } from '../migration/index.ts';
 import { waitAtMost } from '../records/changes.ts';
+import { isEarly } from '../records/due-times.ts';
 import { QUEUE_LIMITS } from '../records/limits.ts';
 import { movesOn, SHARED_JOBS_MAX } from '../records/writes.ts';
 import { IN_THE_WAY_MS, WorkerRoom } from '../room/worker-room.ts';
@@ -25,11 +26,13 @@ import { DeadlockSearches } from '../steps/deadlock-search.ts';
 import { RaceObservation } from '../steps/promise-wrapper.ts';
 import { CompletionBatcher } from './completions.ts';
 import { addScheduledJobs } from './due-schedules.ts';
+import { EarlyJobs } from './early-jobs.ts';
 import { expireFailedJobs } from './housekeeping.ts';
 import { giveBackAll, JobFetcher, releaseOf } from './job-fetcher.ts';
 import { recordLongRuns } from './long-runs.ts';
 import { LostRuns } from './lost-runs.ts';
 import { warnIfUnreachable } from './outage-warning.ts';
+import { OverdueJobs } from './overdue-jobs.ts';
 import { mayBePoison, runAlone } from './poison-jobs.ts';
 import { JobBuffer, mustBeAccepted, prefetchOf } from './prefetch.ts';
 import { RecentSuspensions, recheckJobs } from './recent-suspensions.ts';
@@ -84,6 +87,8 @@ export class Worker {
   readonly #slots: Slots<Run>;
   readonly #lost: LostRuns;
   readonly #unknownNames: UnknownNames;
+  readonly #early: EarlyJobs;
+  readonly #overdue: OverdueJobs;
   #isRunningAlone = false;
   #stoppedMs: number | null = null;
   #failure: { readonly error: unknown } | null = null;
@@ -124,7 +129,13 @@ export class Worker {
       stoppedMs: () => this.#stoppedMs,
       failWorker: (error) => this.#fail(error),
       onFree: (run) => this.#free(run),
+      onParked: () => {
+        this.#overdue.beAlert();
+        this.#fetcher.endRateWaits();
+      },
     };
+    this.#early = new EarlyJobs(context);
+    this.#overdue = new OverdueJobs(context);
     this.#unknownNames = new UnknownNames(context);
     this.#slots = new Slots(context, {
       promised: () =>
@@ -219,7 +230,7 @@ export class Worker {
     if (failureQueue && failureQueue !== given) await checkFailureQueue(context, failureQueue);
 
     const names = listedNames(context);
-    const value = encode({ holder: processName(), graceMs, names, failureQueue });
+    const value = encode({ holder: processName(), graceMs, names, failureQueue, wakes: true });
     const success = [{ put: key.key, value, lease: key.lease.id }];
     await key.put(() => write(context, { success }), withoutTimeout(signal));
     this.#spawn(this.#maintain());
@@ -240,6 +251,7 @@ export class Worker {
     const { keepFailedMs } = context.options;
     return followRole(context, (own) => {
       const tasks = own.role === 'other' ? [] : [addScheduledJobs(context, own)];
+      if (own.wakes) tasks.push(this.#overdue.wake(own));
       if (own.role === 'keeper') tasks.push(recheckJobs(context, own));
       if (own.role === 'keeper' && keepFailedMs !== undefined)
         tasks.push(expireFailedJobs(context, own, keepFailedMs));
@@ -417,10 +429,13 @@ export class Worker {
         parent &&
         openQueue(context, context.keys.sibling(parent.queue), withoutTimeout(context.signal));
       if (opening) await opening;
-      if (taken.record.losses > 0) await recordLostWorker(context, taken);
+      if (isEarly(taken.job)) await this.#park(taken);
+      else if (taken.record.losses > 0) await recordLostWorker(context, taken);
       else if (!hasHandler(context.names, taken.job)) await this.#unknownNames.defer(taken);
       else {
         if (taken.job.isDeferred) await this.#unknownNames.clear(taken);
+        const rest = this.#early.untilDue(taken);
+        if (rest !== null) await rest;
         const mustAccept = mustBeAccepted(taken) && this.#offered.delete(taken);
         const isLapsed = mustAccept && (await this.#fetcher.accept([taken])).length > 0;
         await this.#services.scheduler.turn();
@@ -431,6 +446,12 @@ export class Worker {
     } catch (error) {
       this.#fail(error);
     }
+  }
+
+  async #park(taken: Located): Promise<void> {
+    await this.#early.park([taken]);
+    this.#overdue.beAlert();
+    this.#spawn(this.#early.parkNext());
   }
 
   #forget(run: Run): void {

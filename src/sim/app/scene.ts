@@ -1,8 +1,10 @@
+import type { MemberId } from '../../raft/index.ts';
 import { buildCluster, type Cluster } from '../world/cluster.ts';
 import { LifeOracle } from '../world/observers/life-oracle.ts';
 import type { ClusterPlan } from '../world/plan.ts';
 import type { Recording } from '../world/recording.ts';
 import { Violation } from '../world/violation.ts';
+import type { TraceSink } from '../world/world.ts';
 import type { AimedFaults } from './aim.ts';
 import { Backlog } from './backlog.ts';
 import { PendingFaults } from './faults.ts';
@@ -31,6 +33,8 @@ export class Scene {
   readonly backlog = new Backlog(this);
   readonly schedules = new Schedules();
   readonly machines: Machine[] = [];
+  /** The wall clocks of these members are so far ahead, also after a restart. */
+  readonly memberSkewsMs = new Map<MemberId, number>();
   /** Null unless this run records or strikes single calls, and after the faults have ended. */
   aim: AimedFaults | null = null;
   /** The longest lease that a process has asked for. */
@@ -43,14 +47,14 @@ export class Scene {
   isOver = false;
 
   /** With a recording, the journal describes every call. That changes no event. */
-  constructor(plan: ClusterPlan, recording: Recording | null) {
+  constructor(plan: ClusterPlan, recording: Recording | null, trace: TraceSink | null = null) {
     const oracleOf = (...given: ConstructorParameters<typeof IdleOracle>) =>
       new IdleOracle(...given);
-    this.stage = buildCluster(plan, { trace: null, planted: {}, recording, oracleOf });
+    this.stage = buildCluster(plan, { trace, planted: {}, recording, oracleOf });
     this.journal = new Journal(this.stage.world, recording);
     this.sockets = new Sockets(this.stage);
-    // The leader's wall clock decides when a delayed job is due.
-    this.stage.world.memberWallMs = () => this.trueWallMs + this.backlog.skippedMs;
+    this.stage.world.memberWallMs = (id) =>
+      this.trueWallMs + this.backlog.skippedMs + (this.memberSkewsMs.get(id) ?? 0);
   }
 
   /** The wall time without the skews of machines, and without the time that `backlog` skips. */

@@ -161,7 +161,8 @@ export class SimMember {
       rate: 1 + this.#stream.between(-skewMax, skewMax),
     };
     const process = world.process(`${this.label}.${this.#incarnation}`, skew);
-    process.clock.sharedWallMs = world.memberWallMs;
+    const { memberWallMs } = world;
+    process.clock.sharedWallMs = memberWallMs && (() => memberWallMs(this.id));
     this.#process = process;
     this.#state = 'starting';
     this.#record('starting', null);

@@ -1,3 +1,4 @@
+import type { MemberId } from '../../raft/index.ts';
 import { type Event, type EventKind, EventQueue } from './event-queue.ts';
 import { Process, type Skew } from './process.ts';
 import { Stream } from './streams.ts';
@@ -26,8 +27,8 @@ export interface When {
  */
 export class World {
   readonly seed: number;
-  /** The wall clock of all members. Null gives each start of a member its own. */
-  memberWallMs: (() => number) | null = null;
+  /** The wall clock of each member. Null gives each start of a member another one. */
+  memberWallMs: ((id: MemberId) => number) | null = null;
   /**
    * Deferred work of a member may begin a rotation of its log, which uses promises. Unless this is
    * set, they wait for a later event, and the member's disk seems slow meanwhile.

@@ -1,0 +1,53 @@
+import { sleepOrThrow } from '../../io/index.ts';
+import { type Located, locate } from '../format/index.ts';
+import { AGREEMENT_MS, isEarly, parked, startMsOf } from '../records/due-times.ts';
+import { movesOn, packed, requeue, SHARED_JOBS_MAX } from '../records/writes.ts';
+import { accessOf, type WorkerContext, write } from '../run/context.ts';
+
+/** A search for early jobs begins with so many, because most ready jobs may be on time. */
+const FIRST_PAGE = 4;
+
+/** Keeps the jobs from starting that the leader has woken too early. See due-times.ts. */
+export class EarlyJobs {
+  readonly #context: WorkerContext;
+  #isSearching = false;
+
+  constructor(context: WorkerContext) {
+    this.#context = context;
+  }
+
+  /** Null if the job may start now. It ends after `AGREEMENT_MS`, even if our clock is set back. */
+  untilDue({ job }: Located): Promise<void> | null {
+    const restMs = startMsOf(job) - Date.now();
+    if (restMs <= 0 || restMs > AGREEMENT_MS) return null;
+    return sleepOrThrow(this.#context.clock, restMs + 1, this.#context.signal);
+  }
+
+  /** That counts neither a run nor an attempt, costs no `rate`, and leaves a job replaceable. */
+  async park(places: readonly Located[]): Promise<void> {
+    const context = this.#context;
+    const shares = places.map((place) => {
+      const job = { ...place.job, isAlone: undefined };
+      const move = requeue({ ...place, job }, { dueMs: parked(startMsOf(job)), isUnused: true });
+      return { move, characters: move.body.length + move.status.length };
+    });
+    for (const command of packed(shares)) {
+      const moves = command.map(({ move }) => move);
+      await write(context, { success: [movesOn(context.keys, moves)] });
+    }
+  }
+
+  /** A wrong date wakes all delayed jobs. Taking them one by one would hold up the other jobs. */
+  async parkNext(): Promise<void> {
+    if (this.#isSearching) return;
+    this.#isSearching = true;
+    const { keys } = this.#context;
+    for (let limit = FIRST_PAGE; ; limit = Math.min(4 * limit, SHARED_JOBS_MAX)) {
+      const { jobs } = await accessOf(this.#context).look({ list: 'inTurn', limit });
+      const early = jobs.map((record) => locate(keys, record)).filter(({ job }) => isEarly(job));
+      await this.park(early);
+      if (2 * early.length <= jobs.length) break;
+    }
+    this.#isSearching = false;
+  }
+}

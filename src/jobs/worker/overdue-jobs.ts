@@ -1,0 +1,151 @@
+import { type JobRecord, MOVES } from '../../api/index.ts';
+import { eitherOf, queueResultOf, untilChange } from '../../client/internal.ts';
+import { sleep, sleepOrThrow, sleepUntil } from '../../io/index.ts';
+import { firstOf } from '../../lib/index.ts';
+import { readStep } from '../records/access.ts';
+import { AGREEMENT_MS, isParked, PARKED_MS, parked, unparked } from '../records/due-times.ts';
+import { DEFERRAL_PAUSE } from '../records/wait-reason.ts';
+import { movesOn, SHARED_JOBS_MAX } from '../records/writes.ts';
+import { accessOf, type WorkerContext, write } from '../run/context.ts';
+import { type Assignment, delayMsOf, MAINTENANCE_MS_PER_READ } from './roles.ts';
+
+/*
+ * No answer tells the leader's time. So a worker reads the first due time after the queue has
+ * changed, and again when that time has passed. An idle queue costs no request, and clocks that
+ * agree cost no write. After a sign of a wrong clock, the worker is *alert*, and looks sooner.
+ */
+
+/** `pauseMs` lies between two looks. The leader gets `graceMs` to wake a job. */
+const CALM = { pauseMs: 2_000, graceMs: 1_000 };
+const ALERT = { pauseMs: AGREEMENT_MS, graceMs: AGREEMENT_MS };
+/** A worker stays alert for so long after the last sign. */
+const ALERT_MS = 60_000;
+
+/** The first due times at a revision; infinite for none. */
+interface Outlook {
+  readonly revision: number;
+  readonly delayedMs: number;
+  readonly parkedMs: number;
+}
+
+/** Wakes the jobs that the leader does not: all if its clock is behind, and the parked ones. */
+export class OverdueJobs {
+  readonly #context: WorkerContext;
+  /** Monotonic. */
+  #alertUntilMs = Number.NEGATIVE_INFINITY;
+  #endPause = (): void => {};
+  /**
+   * A worker whose clock is behind ours parks the jobs again that we have woken. So those that were
+   * due before the wall time `beforeMs` stay parked until the monotonic time `untilMs`.
+   */
+  #passed: { readonly beforeMs: number; readonly untilMs: number } | null = null;
+
+  constructor(context: WorkerContext) {
+    this.#context = context;
+  }
+
+  /** Call it after a sign that the leader's clock differs from ours. */
+  beAlert(): void {
+    if (this.#pace === CALM) this.#endPause();
+    this.#alertUntilMs = this.#context.clock.nowMs() + ALERT_MS;
+  }
+
+  get #pace(): typeof CALM {
+    return this.#context.clock.nowMs() < this.#alertUntilMs ? ALERT : CALM;
+  }
+
+  async wake(own: Assignment): Promise<never> {
+    const context = this.#context;
+    const { clock, keys } = context;
+    for (;;) {
+      if (Number(this.#passed?.untilMs) <= clock.nowMs()) this.#passed = null;
+      const { revision, delayedMs, parkedMs } = await this.#look(own.signal);
+      const lateMs = delayedMs + this.#pace.graceMs + delayMsOf(own);
+      const nextMs = Math.min(lateMs, parkedMs + delayMsOf(own));
+      const wallMs = Date.now();
+      if (nextMs > wallMs) {
+        await this.#untilNextLook(own, { revision, nextMs, parkedMs: parkedMs + delayMsOf(own) });
+        continue;
+      }
+      this.beAlert();
+      if (lateMs <= wallMs)
+        await write(context, { success: [movesOn(keys, [{ ...MOVES.tick, wallMs }])] });
+      if (parkedMs <= wallMs) await this.#wakeParked(wallMs, own.signal);
+      await sleepOrThrow(clock, ALERT.pauseMs, own.signal);
+    }
+  }
+
+  get #parkedQuery() {
+    const fromMs = parked(this.#passed?.beforeMs ?? 0);
+    return { list: 'delayed', isBrief: true, fromMs } as const;
+  }
+
+  async #look(signal: AbortSignal): Promise<Outlook> {
+    const { store, keys, calls } = accessOf(this.#context, signal);
+    const first = { ...this.#parkedQuery, limit: 1 };
+    const success = [readStep(keys, { ...first, fromMs: 0 }), readStep(keys, first)];
+    const { revision, results } = await store.txn({ success }, calls);
+    const [anyMs = 0, laterMs = 0] = results.map(
+      (result) => queueResultOf('readJobs', result).jobs[0]?.dueMs,
+    );
+    return {
+      revision,
+      delayedMs: anyMs > 0 && anyMs < PARKED_MS ? anyMs : Number.POSITIVE_INFINITY,
+      parkedMs: isParked(laterMs) ? unparked(laterMs) : Number.POSITIVE_INFINITY,
+    };
+  }
+
+  async #wakeParked(wallMs: number, signal: AbortSignal): Promise<void> {
+    const context = this.#context;
+    const isDue = ({ dueMs }: JobRecord): boolean => isParked(dueMs) && unparked(dueMs) <= wallMs;
+    const query = { ...this.#parkedQuery, limit: SHARED_JOBS_MAX };
+    let count = 0;
+    for await (const { places } of accessOf(context, signal).pages(query)) {
+      const due = places.map(({ record }) => record).filter(isDue);
+      const moves = due.map(({ id, revision, priority }) => ({
+        ...MOVES.requeue,
+        ...{ id, revision, priority },
+      }));
+      if (moves.length > 0) await write(context, { success: [movesOn(context.keys, moves)] });
+      count += due.length;
+      if (due.length < places.length) break;
+    }
+    const { firstMs, maxMs } = DEFERRAL_PAUSE;
+    const pauseMs = Math.min(firstMs + count * MAINTENANCE_MS_PER_READ, maxMs);
+    const untilMs = this.#passed?.untilMs ?? context.clock.nowMs() + pauseMs;
+    this.#passed = { beforeMs: wallMs + 1, untilMs };
+  }
+
+  /** Waits for a change of the queue or for `nextMs`, and for the pause between two looks. */
+  async #untilNextLook(
+    own: Assignment,
+    { revision, nextMs, parkedMs }: Omit<Outlook, 'delayedMs'> & { readonly nextMs: number },
+  ): Promise<void> {
+    const { clerk, clock, keys } = this.#context;
+    const ended = new AbortController();
+    const { signal, release } = eitherOf(own.signal, ended.signal);
+    const until = (ms: number) => (Number.isFinite(ms) ? [sleepUntil(clock, ms, signal)] : []);
+    const restMs = this.#passed === null ? [] : [this.#passed.untilMs - clock.nowMs()];
+    const pace = this.#pace;
+    const lookedMs = clock.nowMs();
+    try {
+      await firstOf([
+        untilChange(clerk, { span: keys.journal, after: revision, signal }, () => true),
+        ...until(nextMs),
+        ...restMs.map((ms) => sleep(clock, Math.max(0, ms), signal)),
+      ]);
+      if (pace !== this.#pace) return;
+      const alerted = new Promise<void>((resolve) => {
+        this.#endPause = resolve;
+      });
+      // Most changes are followed by others, so a calm worker counts its pause from the first one.
+      const isChange = pace === CALM && Date.now() < nextMs;
+      const pauseMs = pace.pauseMs + delayMsOf(own) - (isChange ? 0 : clock.nowMs() - lookedMs);
+      // No leader wakes a parked job, so the pause must not hold it back.
+      if (pauseMs > 0) await firstOf([sleep(clock, pauseMs, signal), alerted, ...until(parkedMs)]);
+    } finally {
+      ended.abort();
+      release();
+    }
+  }
+}
