@@ -255,6 +255,12 @@ describe('members that answer', () => {
     expect(next).toContain('restart those members without the hold');
   });
 
+  test('may all have a clock that differs from that of this machine', () => {
+    const drift = problem(...['a', 'b', 'c'].map((name) => present(name, { offsetMs: -120_000 })));
+    expect(drift).toMatchObject({ kind: 'clock-drift', members: ['a'] });
+    expect(drift.text).toBe('The clock of this machine is 120.0 s ahead of that of a.');
+  });
+
   test('may have clocks that differ by more than the measurement is wrong', () => {
     expect(judge(examination([present('a'), present('b', { offsetMs: 1_009 }), c]))).toEqual([]);
     const drift = problem(
