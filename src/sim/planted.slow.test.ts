@@ -35,6 +35,8 @@ const NAMES = [
   'recovery raises the revision by a constant',
   'holds end for no disk if there is a retention',
   'keep-alives wait behind large answers',
+  'a worker trusts a leader whose clock is ahead',
+  'a worker waits for a leader whose clock is behind',
 ];
 /** The compiled sources: bugs within functions are planted in a copy of them. */
 const COMPILED = dirname(dirname(inject('quorateMain')));

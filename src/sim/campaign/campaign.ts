@@ -4,6 +4,7 @@ import { FAULT_KINDS } from '../world/plan.ts';
 import { MOVE_SITUATIONS } from './oracles/queues/replay-queues.ts';
 import { STEP_REFUSALS } from './oracles/replay-steps.ts';
 import {
+  CLOCK_EVENTS,
   COMPOSITIONS,
   FOUNDER_LOSSES,
   type PlanChanges,
@@ -46,6 +47,7 @@ export const MUST_HAPPEN: readonly string[] = [
   ...REVERTS.map((kind) => `sometimes: disks reverted (${kind})`),
   ...SPACE_RULES.map((rule) => `sometimes: held history filled small disks (${rule})`),
   ...SLOWNESSES.map((kind) => `sometimes: slow world (${kind})`),
+  ...CLOCK_EVENTS.map((kind) => `clocks: ${kind}`),
   'sometimes: survivor recovered',
   ...FOUNDER_LOSSES.map((kind) => `sometimes: founders lost their disks (${kind})`),
   'sometimes: member replaced itself under a new id',

@@ -73,6 +73,15 @@ export const SLOWNESSES = [
 ] as const;
 export type Slowness = (typeof SLOWNESSES)[number];
 
+/** The events of the scenario with wrong clocks; see clocks/scenario.ts. */
+export const CLOCK_EVENTS = [
+  'the leader jumps',
+  'the leader is corrected',
+  'the leader hands over',
+  'the leader boots with another date',
+  'an application jumps',
+] as const;
+
 /** The workload of an application that uses leases, locks and elections. */
 export interface HolderPlan extends Workload {
   /** Time to live of its leases. */
@@ -105,6 +114,8 @@ interface Sequels {
   readonly smallDisks: SpaceRule | null;
   /** The slow part of a second cluster that runs afterwards. Null if there is none. */
   readonly slowness: Slowness | null;
+  /** A queue is used afterwards, on a cluster whose clocks are wrong. */
+  readonly wrongClocks: boolean;
 }
 
 /** A caller's overrides of a plan. */
@@ -150,7 +161,7 @@ export function drawPlan(seed: number, changes: PlanChanges = {}): Plan {
   };
 }
 
-/** Each scenario follows one run in three, unless the plan is customized. */
+/** Wrong clocks follow each run, and each other scenario one in three, unless the plan is customized. */
 function drawSequels(seed: number, changes: PlanChanges): Sequels {
   const draw = <T>(name: string, kinds: readonly T[], wanted: T | null | undefined): T | null => {
     if (wanted !== undefined) return wanted;
@@ -166,6 +177,7 @@ function drawSequels(seed: number, changes: PlanChanges): Sequels {
     smallDisks: draw('plan small disks', [...SPACE_RULES, null, null], changes.smallDisks),
     recovery: draw<true>('plan recovery', [true], changes.recovery),
     slowness: draw('plan slowness', SLOWNESSES, changes.slowness),
+    wrongClocks: changes.wrongClocks ?? !isCustomized(changes),
   };
 }
 

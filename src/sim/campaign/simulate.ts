@@ -1,6 +1,7 @@
 import { crc32 } from 'node:zlib';
 import { checkAppends, checkLinearizable } from '../../checker/index.ts';
 import { asError } from '../../lib/index.ts';
+import type { Cluster } from '../world/cluster.ts';
 import { Faults } from '../world/faults/faults.ts';
 import { DRIFT_MIN } from '../world/plan.ts';
 import type { Planted } from '../world/planted.ts';
@@ -13,6 +14,7 @@ import type { History } from './oracles/history.ts';
 import { proveLiveness } from './oracles/liveness.ts';
 import { drawKvLimits, drawPlan, type Plan, type PlanChanges } from './plan.ts';
 import { drawPreferences } from './preference.ts';
+import { setClocksWrong } from './scenarios/clocks/scenario.ts';
 import { composeDirectory } from './scenarios/composed/scenario.ts';
 import { loseFounders } from './scenarios/lost-founders.ts';
 import { loseMajority } from './scenarios/lost-majority.ts';
@@ -106,6 +108,7 @@ async function withSequels(
     () => plan.smallDisks && fillSmallDisks(plan, plan.smallDisks, options),
     () => plan.recovery && loseMajority(plan, options),
     () => plan.slowness && runSlowWorld(plan, plan.slowness, options),
+    () => (plan.wrongClocks ? setClocksWrong(plan.seed, options) : null),
   ];
   let result = first;
   for (const play of sequels) {
@@ -115,7 +118,7 @@ async function withSequels(
   return result;
 }
 
-function joined(result: RunResult, { stage, failure }: Replaced): RunResult {
+function joined(result: RunResult, { stage, failure }: Replaced<Cluster>): RunResult {
   const { counters, traceHash } = result;
   const { world } = stage;
   counters.addAll(stage.counters);

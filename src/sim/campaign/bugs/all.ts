@@ -2,6 +2,7 @@ import { ACCESS_BUGS } from './access.ts';
 import type { Bug } from './bug.ts';
 import { CALL_BUGS } from './calls.ts';
 import { CHUNK_BUGS } from './chunks.ts';
+import { CLOCK_BUGS } from './clocks.ts';
 import { DISK_BUGS } from './disk.ts';
 import { FORWARDING_BUGS } from './forwarding.ts';
 import { FOUNDER_BUGS } from './founders.ts';
@@ -49,4 +50,5 @@ export const BUGS: readonly Bug[] = [
   ...CHUNK_BUGS,
   ...SLOWNESS_BUGS,
   ...RESOURCE_BUGS,
+  ...CLOCK_BUGS,
 ];

@@ -35,8 +35,8 @@ export interface SequelOptions {
 }
 
 /** The result of a run that replaced a cluster. */
-export interface Replaced {
-  readonly stage: Stage;
+export interface Replaced<Played = Stage> {
+  readonly stage: Played;
   /** The failure, or null. */
   readonly failure: Error | null;
 }
