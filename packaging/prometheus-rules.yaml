@@ -332,8 +332,8 @@ groups:
         annotations:
           summary: 'The clocks of the members differ by {{ $value | humanizeDuration }}'
           description: >-
-            Data are safe, but certificates and log lines depend on these clocks. Run a time service on
-            each machine; `quorate doctor` names the members.
+            Data are safe, but certificates, restores and the ages of jobs depend on these clocks. Run a
+            time service on each machine; `quorate doctor` names the members.
           runbook: Clocks
 
       - alert: QuorateMemberBusy

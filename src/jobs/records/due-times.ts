@@ -26,7 +26,7 @@ export function unparked(dueMs: number): number {
   return isParked(dueMs) ? dueMs - PARKED_MS : dueMs;
 }
 
-/** The due time of a job or a wait. If another process has woken it, that time has come here too. */
+/** The due time of a job or a wait. If any process has woken it, that time has come here too. */
 export function dueHere({ dueMs = 0, wokenMs }: Pick<StoredJob, 'dueMs' | 'wokenMs'>): number {
   return wokenMs === dueMs ? Math.min(dueMs, Date.now()) : dueMs;
 }

@@ -7,7 +7,7 @@ import { AGREEMENT_MS, isParked, PARKED_MS, parked, unparked } from '../records/
 import { DEFERRAL_PAUSE } from '../records/wait-reason.ts';
 import { movesOn, SHARED_JOBS_MAX } from '../records/writes.ts';
 import { accessOf, type WorkerContext, write } from '../run/context.ts';
-import { type Assignment, delayMsOf, MAINTENANCE_MS_PER_READ } from './roles.ts';
+import { MAINTENANCE_MS_PER_READ } from './roles.ts';
 
 /*
  * No answer tells the leader's time. So a worker reads the first due time after the queue has
@@ -54,24 +54,24 @@ export class OverdueJobs {
     return this.#context.clock.nowMs() < this.#alertUntilMs ? ALERT : CALM;
   }
 
-  async wake(own: Assignment): Promise<never> {
+  async wake(signal: AbortSignal): Promise<never> {
     const context = this.#context;
     const { clock, keys } = context;
     for (;;) {
       if (Number(this.#passed?.untilMs) <= clock.nowMs()) this.#passed = null;
-      const { revision, delayedMs, parkedMs } = await this.#look(own.signal);
-      const lateMs = delayedMs + this.#pace.graceMs + delayMsOf(own);
-      const nextMs = Math.min(lateMs, parkedMs + delayMsOf(own));
+      const { revision, delayedMs, parkedMs } = await this.#look(signal);
+      const lateMs = delayedMs + this.#pace.graceMs;
+      const nextMs = Math.min(lateMs, parkedMs);
       const wallMs = Date.now();
       if (nextMs > wallMs) {
-        await this.#untilNextLook(own, { revision, nextMs, parkedMs: parkedMs + delayMsOf(own) });
+        await this.#untilNextLook(signal, { revision, nextMs, parkedMs });
         continue;
       }
       this.beAlert();
       if (lateMs <= wallMs)
         await write(context, { success: [movesOn(keys, [{ ...MOVES.tick, wallMs }])] });
-      if (parkedMs <= wallMs) await this.#wakeParked(wallMs, own.signal);
-      await sleepOrThrow(clock, ALERT.pauseMs, own.signal);
+      if (parkedMs <= wallMs) await this.#wakeParked(wallMs, signal);
+      await sleepOrThrow(clock, ALERT.pauseMs, signal);
     }
   }
 
@@ -118,12 +118,12 @@ export class OverdueJobs {
 
   /** Waits for a change of the queue or for `nextMs`, and for the pause between two looks. */
   async #untilNextLook(
-    own: Assignment,
+    end: AbortSignal,
     { revision, nextMs, parkedMs }: Omit<Outlook, 'delayedMs'> & { readonly nextMs: number },
   ): Promise<void> {
     const { clerk, clock, keys } = this.#context;
     const ended = new AbortController();
-    const { signal, release } = eitherOf(own.signal, ended.signal);
+    const { signal, release } = eitherOf(end, ended.signal);
     const until = (ms: number) => (Number.isFinite(ms) ? [sleepUntil(clock, ms, signal)] : []);
     const restMs = this.#passed === null ? [] : [this.#passed.untilMs - clock.nowMs()];
     const pace = this.#pace;
@@ -140,7 +140,7 @@ export class OverdueJobs {
       });
       // Most changes are followed by others, so a calm worker counts its pause from the first one.
       const isChange = pace === CALM && Date.now() < nextMs;
-      const pauseMs = pace.pauseMs + delayMsOf(own) - (isChange ? 0 : clock.nowMs() - lookedMs);
+      const pauseMs = pace.pauseMs - (isChange ? 0 : clock.nowMs() - lookedMs);
       // No leader wakes a parked job, so the pause must not hold it back.
       if (pauseMs > 0) await firstOf([sleep(clock, pauseMs, signal), alerted, ...until(parkedMs)]);
     } finally {

@@ -11,7 +11,7 @@ import type { WorkerContext } from '../run/context.ts';
  *   keeper   the first worker adds the jobs of schedules, and looks after suspended and failed jobs
  *   backup   the second adds those jobs a little later, because the keeper may be frozen
  *
- * Both wake overdue jobs. Any other worker does so only if the two before it cannot.
+ * A worker wakes overdue jobs unless one of the two before it can. So usually only the keeper does.
  */
 
 /** A periodic task pauses so long for each read of its last round, so it adds little load. */
@@ -52,7 +52,7 @@ export async function followRole(
     if (entries[0]?.key !== own) throw lostError(keys.what);
     const role = LEADING_ROLES[entries.length - 1] ?? 'other';
     const canWake = (entry: Entry) => ifReadable(() => storedWorkerOf(keys, entry))?.wakes === true;
-    const wakes = role !== 'other' || !entries.slice(1).some(canWake);
+    const wakes = !entries.slice(1).some(canWake);
     if (assignment?.role !== role || assignment.wakes !== wakes) {
       end();
       const ended = new AbortController();

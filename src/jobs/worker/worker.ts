@@ -251,7 +251,7 @@ export class Worker {
     const { keepFailedMs } = context.options;
     return followRole(context, (own) => {
       const tasks = own.role === 'other' ? [] : [addScheduledJobs(context, own)];
-      if (own.wakes) tasks.push(this.#overdue.wake(own));
+      if (own.wakes) tasks.push(this.#overdue.wake(own.signal));
       if (own.role === 'keeper') tasks.push(recheckJobs(context, own));
       if (own.role === 'keeper' && keepFailedMs !== undefined)
         tasks.push(expireFailedJobs(context, own, keepFailedMs));

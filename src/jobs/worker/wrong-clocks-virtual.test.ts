@@ -155,7 +155,10 @@ describe.each([
 
   test('an ordered group keeps its order', () =>
     withClocks(memberMs, async ({ jobs, work, seconds }) => {
-      work(async ({ id }, { sleep }) => (id === 'a' && (await sleep('s', 4_000)), seconds()));
+      work(async ({ id }, { sleep }) => {
+        if (id === 'a') await sleep('s', 4_000);
+        return seconds();
+      });
       for (const id of ['a', 'b']) await jobs.add(1, { id, group: 'g' });
       expect([await jobs.result('a'), await jobs.result('b')]).toEqual([end, end]);
     }));

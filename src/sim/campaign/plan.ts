@@ -161,7 +161,7 @@ export function drawPlan(seed: number, changes: PlanChanges = {}): Plan {
   };
 }
 
-/** Wrong clocks follow each run, and each other scenario one in three, unless the plan is customized. */
+/** Unless the plan is customized, wrong clocks follow each run, and the others one in three. */
 function drawSequels(seed: number, changes: PlanChanges): Sequels {
   const draw = <T>(name: string, kinds: readonly T[], wanted: T | null | undefined): T | null => {
     if (wanted !== undefined) return wanted;
