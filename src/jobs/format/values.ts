@@ -245,7 +245,7 @@ interface StoredWorker {
   /** The names of its handlers. Without them, it may know any name. */
   readonly names?: readonly string[] | undefined;
   readonly failureQueue?: string | undefined;
-  /** It can wake jobs by its own clock. */
+  /** It wakes jobs by its own clock, and later workers may rely on that. */
   readonly wakes?: true | undefined;
 }
 

@@ -2,12 +2,13 @@ import { type JobRecord, MOVES } from '../../api/index.ts';
 import { eitherOf, queueResultOf, untilChange } from '../../client/internal.ts';
 import { sleep, sleepOrThrow, sleepUntil } from '../../io/index.ts';
 import { firstOf } from '../../lib/index.ts';
+import { encode, storedWorkerOf } from '../format/index.ts';
 import { readStep } from '../records/access.ts';
 import { AGREEMENT_MS, isParked, PARKED_MS, parked, unparked } from '../records/due-times.ts';
 import { DEFERRAL_PAUSE } from '../records/wait-reason.ts';
 import { movesOn, SHARED_JOBS_MAX } from '../records/writes.ts';
 import { accessOf, type WorkerContext, write } from '../run/context.ts';
-import { MAINTENANCE_MS_PER_READ } from './roles.ts';
+import { type Assignment, MAINTENANCE_MS_PER_READ } from './roles.ts';
 
 /*
  * No answer tells the leader's time. So a worker reads the first due time after the queue has
@@ -34,6 +35,8 @@ export class OverdueJobs {
   /** Monotonic. */
   #alertUntilMs = Number.NEGATIVE_INFINITY;
   #endPause = (): void => {};
+  /** True while the other workers leave the waking to this one. */
+  #isAlone = false;
   /**
    * A worker whose clock is behind ours parks the jobs again that we have woken. So those that were
    * due before the wall time `beforeMs` stay parked until the monotonic time `untilMs`.
@@ -44,8 +47,22 @@ export class OverdueJobs {
     this.#context = context;
   }
 
-  /** Call it after a sign that the leader's clock differs from ours. */
-  beAlert(): void {
+  /** Our own clock may be the wrong one, so the keeper then lets its backup wake jobs too. */
+  async noteParked(): Promise<void> {
+    this.#beAlert();
+    if (!this.#isAlone) return;
+    this.#isAlone = false;
+    const context = this.#context;
+    const put = context.keys.workers + context.worker;
+    const stored = await accessOf(context).read(put, storedWorkerOf);
+    if (stored?.wakes !== true) return;
+    await write(context, {
+      compares: [{ key: put, is: 'greater', version: 0 }],
+      success: [{ put, value: encode({ ...stored, wakes: undefined }), lease: context.lease }],
+    });
+  }
+
+  #beAlert(): void {
     if (this.#pace === CALM) this.#endPause();
     this.#alertUntilMs = this.#context.clock.nowMs() + ALERT_MS;
   }
@@ -54,7 +71,8 @@ export class OverdueJobs {
     return this.#context.clock.nowMs() < this.#alertUntilMs ? ALERT : CALM;
   }
 
-  async wake(signal: AbortSignal): Promise<never> {
+  async wake({ role, signal }: Assignment): Promise<never> {
+    this.#isAlone = role === 'keeper';
     const context = this.#context;
     const { clock, keys } = context;
     for (;;) {
@@ -67,7 +85,7 @@ export class OverdueJobs {
         await this.#untilNextLook(signal, { revision, nextMs, parkedMs });
         continue;
       }
-      this.beAlert();
+      this.#beAlert();
       if (lateMs <= wallMs)
         await write(context, { success: [movesOn(keys, [{ ...MOVES.tick, wallMs }])] });
       if (parkedMs <= wallMs) await this.#wakeParked(wallMs, signal);

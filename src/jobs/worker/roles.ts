@@ -11,7 +11,7 @@ import type { WorkerContext } from '../run/context.ts';
  *   keeper   the first worker adds the jobs of schedules, and looks after suspended and failed jobs
  *   backup   the second adds those jobs a little later, because the keeper may be frozen
  *
- * A worker wakes overdue jobs unless one of the two before it can. So usually only the keeper does.
+ * A worker wakes overdue jobs unless it can rely on one of the two before it.
  */
 
 /** A periodic task pauses so long for each read of its last round, so it adds little load. */

@@ -130,7 +130,7 @@ export class Worker {
       failWorker: (error) => this.#fail(error),
       onFree: (run) => this.#free(run),
       onParked: () => {
-        this.#overdue.beAlert();
+        this.#spawn(this.#overdue.noteParked());
         this.#fetcher.endRateWaits();
       },
     };
@@ -251,7 +251,7 @@ export class Worker {
     const { keepFailedMs } = context.options;
     return followRole(context, (own) => {
       const tasks = own.role === 'other' ? [] : [addScheduledJobs(context, own)];
-      if (own.wakes) tasks.push(this.#overdue.wake(own.signal));
+      if (own.wakes) tasks.push(this.#overdue.wake(own));
       if (own.role === 'keeper') tasks.push(recheckJobs(context, own));
       if (own.role === 'keeper' && keepFailedMs !== undefined)
         tasks.push(expireFailedJobs(context, own, keepFailedMs));
@@ -450,7 +450,7 @@ export class Worker {
 
   async #park(taken: Located): Promise<void> {
     await this.#early.park([taken]);
-    this.#overdue.beAlert();
+    this.#spawn(this.#overdue.noteParked());
     this.#spawn(this.#early.parkNext());
   }
 

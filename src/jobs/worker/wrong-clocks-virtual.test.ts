@@ -265,14 +265,14 @@ test('a producer of the last release keeps its delayMsMax, which it does not sto
     expect(await jobs.result('a')).toBe(2);
   }));
 
-test('two workers whose clocks differ pass no job back and forth in a quick loop', () =>
+test('a keeper whose clock is behind holds no job back, and causes no quick loop', () =>
   withClocks(0, async ({ clerk, jobs, work, elsewhere }) => {
-    work(() => wait(4_000).then(() => 'right'));
+    work(({ id }) => wait(id === 'a' ? 0 : 4_000, 'right'));
     await jobs.add(1);
     await wait(100);
     void elsewhere(-HOUR_MS, (own) => own.work(() => 'behind'));
     await jobs.add(1, { id: 'a', delayMs: 100 });
-    expect(await jobs.result('a')).toBe('right');
+    expect(await jobs.result('a', { signal: AbortSignal.timeout(8_000) })).toBe('right');
     expect((await clerk.range('x')).revision).toBeLessThan(40);
   }));
 
