@@ -136,7 +136,7 @@ export function keepFences(): <T>(work: () => T) => T {
  */
 export function enclosingFences(): readonly Fence[] {
   const fences = inheritedFences();
-  if (fences.every(({ isOpen }) => isOpen)) return fences;
+  if (fences.length === 0) return fences;
   return fences.map((fence) => (fence.isOpen ? fence : (runningTermOf(fence) ?? fence)));
 }
 
