@@ -25,6 +25,7 @@ export type { Address, Connection, ConnectionHandlers, Listener, Network } from 
 export { hasOtherListener, onAbort } from './on-abort.ts';
 export { type Pace, Pacer, type Work } from './pace.ts';
 export { adaptedLog } from './plain-fields.ts';
+export { RacedConnection } from './raced-connection.ts';
 export { type Random, systemRandom } from './random.ts';
 export { RankedQueues } from './ranked-queues.ts';
 export { renameWithRetries } from './rename.ts';

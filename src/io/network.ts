@@ -6,6 +6,8 @@ export interface Address {
   readonly isExclusive?: boolean;
   /** Listens on all addresses of IPv4 and IPv6. Default: true only for the host `::`. */
   readonly coversIpv6?: boolean;
+  /** The local IP address from which to dial. Default: the kernel chooses it. */
+  readonly from?: string;
 }
 
 /** Byte streams between processes (TCP). */

@@ -24,10 +24,10 @@ function connect(address: Address): Connection {
   const socket = new Socket().setNoDelay(true).setKeepAlive(true);
   const connection = new SocketConnection(socket, `${address.host}:${address.port}`, PLAIN);
   try {
-    const { host, port } = address;
+    const { host, port, from } = address;
     if (simulator().currentProcess() !== null)
       throw new Error('a simulated process cannot use the real network');
-    socket.connect({ host, port, lookup: hostLookup.lookup });
+    socket.connect({ host, port, localAddress: from, lookup: hostLookup.lookup });
   } catch (error) {
     // An early failure (port out of range) is reported like any other.
     socket.destroy(asError(error));

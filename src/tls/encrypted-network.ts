@@ -40,12 +40,13 @@ export function encryptedNetwork({ material, clock, log }: EncryptedNetworkOptio
       });
       return startListening(server, address);
     },
-    connect({ host, port }): Connection {
+    connect({ host, port, from }): Connection {
       const { client } = material.current;
       const remote = `${host}:${port}`;
       try {
         const unchecked = { secureContext: client, rejectUnauthorized: false };
-        const socket = connectTls({ host, port, lookup: hostLookup.lookup, ...unchecked });
+        const way = { host, port, localAddress: from, lookup: hostLookup.lookup };
+        const socket = connectTls({ ...way, ...unchecked });
         socket.setNoDelay(true).setKeepAlive(true);
         return new SocketConnection(socket, remote, UNPROVEN);
       } catch (error) {

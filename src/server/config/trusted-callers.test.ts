@@ -21,8 +21,12 @@ function memberAt(host: string): ListedMember {
 
 test('private addresses are trusted, and their public neighbours are not', () => {
   const callers = trusted({});
-  const inside = '127.0.0.1 ::1 172.31.0.1 ::ffff:10.0.0.1 100.64.0.1 fd00::1 fe80::1%eth0';
-  const outside = '172.32.0.1 ::ffff:198.51.100.7 100.128.0.1 2001:db8::1 unknown ';
+  const inside =
+    '127.0.0.1 ::1 172.31.0.1 ::ffff:10.0.0.1 100.64.0.1 fd00::1 fe80::1%eth0 198.18.0.0 ' +
+    '198.19.255.255 240.0.0.0 ::ffff:255.0.0.1';
+  const outside =
+    '172.32.0.1 ::ffff:198.51.100.7 100.128.0.1 2001:db8::1 198.17.255.255 198.20.0.0 ' +
+    '239.255.255.255 unknown ';
   expect(`${inside} ${outside}`.split(' ').filter((each) => callers.has(each))).toEqual(
     inside.split(' '),
   );

@@ -126,7 +126,7 @@ function listOf(hosts: readonly string[]): Networks {
 }
 
 /** Empty for a name that is unknown now, such as that of a pod which has not started. */
-function addressesOf(host: string): Promise<readonly string[]> {
+export function addressesOf(host: string): Promise<readonly string[]> {
   if (isIP(host) !== 0) return Promise.resolve([host]);
   return new Promise((resolve) => {
     hostLookup.lookup(host, { all: true }, (error, found) => {

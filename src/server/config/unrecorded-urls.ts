@@ -58,7 +58,7 @@ function placeOf(url: string): UrlAddress {
 }
 
 /** Null in a sandbox that hides them. A scrape must not fail there. */
-function visibleInterfaces(): Interfaces | null {
+export function visibleInterfaces(): Interfaces | null {
   try {
     return networkInterfaces();
   } catch (error) {

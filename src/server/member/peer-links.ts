@@ -14,6 +14,7 @@ import type { ServerConfig } from '../config/config.ts';
 import { ownPeerHosts } from '../config/own-hosts.ts';
 import type { SecuredPorts } from '../config/secured-ports.ts';
 import { type ListedMember, TrustedCallers } from '../config/trusted-callers.ts';
+import { fromOwnSource } from './own-source.ts';
 import { prefersOthers } from './preferred-leaders.ts';
 
 /** How long a member may take to list the members, milliseconds. */
@@ -37,14 +38,13 @@ export function waitingLinks(parts: WaitingParts, onCaller: OnCaller = () => {})
 
 /** The encoded member list from a peer port, or its answer to the question. */
 export function askPeerForMembers(
-  { secured, io }: PeerParts,
+  parts: PeerParts,
   address: Address,
   question?: Uint8Array,
 ): Promise<Uint8Array> {
-  const network = networkOf(secured, io);
   return askMembers({
-    network,
-    clock: io.clock,
+    network: callingNetwork(parts),
+    clock: parts.io.clock,
     address,
     timeoutMs: ASKED_WITHIN_MS,
     ...(question && { question }),
@@ -137,7 +137,7 @@ function membersIn(list: Uint8Array, config: ServerConfig): readonly MemberRecor
 /** A peer gets all data. So a port that checks no certificates admits only trusted callers. */
 function guardedNetwork(parts: PeerLinkParts): Network {
   const { config, secured, io, members = () => config.members } = parts;
-  const network = networkOf(secured, io);
+  const network = callingNetwork(parts);
   if (secured.peer?.tls.askCertificate === true) return network;
   const ask = async (at: Address) => membersIn(await askPeerForMembers(parts, at), config);
   const trusted = new TrustedCallers({ config, clock: io.clock, members, ask });
@@ -155,6 +155,19 @@ function guardedNetwork(parts: PeerLinkParts): Network {
         if (trusted.has(caller.remote.replace(/:\d+$/, ''))) accept(caller);
         else refuse(caller);
       }),
+  };
+}
+
+/** Without certificates, the others know this member only by the address of its calls. */
+function callingNetwork(parts: PeerParts & Pick<PeerLinkParts, 'members'>): Network {
+  const { config, secured, io, members = () => config.members } = parts;
+  const network = networkOf(secured, io);
+  if (secured.peer?.tls.askCertificate === true) return network;
+  const { trustedNetworks } = config;
+  const ownHosts = (): readonly string[] => ownPeerHosts(config, members());
+  return {
+    connect: fromOwnSource({ network, clock: io.clock, trustedNetworks, ownHosts }),
+    listen: (address, accept) => network.listen(address, accept),
   };
 }
 

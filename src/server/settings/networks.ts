@@ -2,7 +2,10 @@ import { BlockList, isIP } from 'node:net';
 import { plainAddress } from '../../lib/index.ts';
 import { ConfigError } from '../../member/index.ts';
 
-/** The internet routes none of these: loopback, link-local, RFC 1918, 6598 and 4193. */
+/**
+ * The internet routes none of these: loopback, link-local, RFC 1918, 6598 and 4193, and the ranges
+ * for benchmarks and for future use, from which some clusters give their pods addresses.
+ */
 const PRIVATE_NETWORKS = [
   '127.0.0.0/8',
   '::1',
@@ -12,6 +15,8 @@ const PRIVATE_NETWORKS = [
   '172.16.0.0/12',
   '192.168.0.0/16',
   '100.64.0.0/10',
+  '198.18.0.0/15',
+  '240.0.0.0/4',
   'fc00::/7',
 ];
 
