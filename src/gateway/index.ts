@@ -20,6 +20,7 @@ export {
   type HttpHandlers,
   NOT_LISTENING,
   nodeExchange,
+  refuse,
 } from './exchange.ts';
 export { fetchDoor } from './fetch-door.ts';
 export { createGateway, GATEWAY_PREFIXES, type Gateway, type GatewayMethod } from './gateway.ts';

@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
 import { type Clock, Intake, type Log, systemClock } from '../io/index.ts';
 import { type CallContext, ServerCall } from './call.ts';
-import { isGrpcContentType } from './headers.ts';
+import { isGrpcContentType, trailersOnly } from './headers.ts';
 import {
   Http2Connection,
   type Http2Stream,
@@ -13,6 +13,7 @@ import {
 import { Inflater } from './inflater.ts';
 import { GRPC_LIMITS, type GrpcLimits } from './limits.ts';
 import type { GrpcMethod } from './method.ts';
+import type { GrpcError } from './status.ts';
 import { countedMethods, type MethodTally } from './tally.ts';
 
 /** Serves gRPC on connections that somebody else accepted. */
@@ -41,6 +42,11 @@ export interface GrpcServerOptions {
   readonly clock?: Clock;
   /** Handles non-gRPC requests. By default they are refused. */
   readonly onOther?: (stream: Http2Stream) => void;
+  /**
+   * For callers that may not stay. It gives the status of every gRPC call, and each connection ends
+   * after its first requests. Default: calls are served.
+   */
+  readonly turnAway?: (remote: string) => GrpcError;
   /** Called if a method throws anything but a GrpcError. Default: logs a line. */
   readonly onDefect?: (error: unknown) => void;
 }
@@ -55,6 +61,7 @@ class SocketGrpcServer implements GrpcServer {
   readonly #budgets: SharedBudgets;
   readonly #intake: Intake;
   readonly #onOther: ((stream: Http2Stream) => void) | null;
+  readonly #turnAway: ((remote: string) => GrpcError) | null;
   readonly #connections = new Set<Http2Connection>();
   /** Called when the last connection closes. */
   #onEmpty: () => void = () => {};
@@ -69,6 +76,7 @@ class SocketGrpcServer implements GrpcServer {
     };
     this.#intake = options.intake ?? new Intake(clock, () => false);
     this.#onOther = options.onOther ?? null;
+    this.#turnAway = options.turnAway ?? null;
     const counted = countedMethods(methods);
     this.tallies = [...counted.values()].map(({ counter }) => counter);
     this.#context = {
@@ -91,17 +99,15 @@ class SocketGrpcServer implements GrpcServer {
       return;
     }
     const { limits, clock, log, onDefect } = this.#context;
-    const connection = new Http2Connection({
+    const connection: Http2Connection = new Http2Connection({
       wire,
       budgets: this.#budgets,
       limits,
       clock,
       log,
       onRequest: (stream) => {
-        if (this.#onOther !== null && !isGrpc(stream)) return this.#onOther(stream);
-        const call = new ServerCall(stream, this.#context);
-        stream.listen(call);
-        call.start();
+        this.#serve(stream);
+        if (this.#turnAway !== null) connection.stop();
       },
       onClosed: () => {
         this.#connections.delete(connection);
@@ -110,6 +116,14 @@ class SocketGrpcServer implements GrpcServer {
       onDefect,
     });
     this.#connections.add(connection);
+  }
+
+  #serve(stream: Http2Stream): void {
+    if (this.#onOther !== null && !isGrpc(stream)) return this.#onOther(stream);
+    if (this.#turnAway !== null) return stream.end(trailersOnly(this.#turnAway(stream.remote)));
+    const call = new ServerCall(stream, this.#context);
+    stream.listen(call);
+    call.start();
   }
 
   close(): Promise<void> {

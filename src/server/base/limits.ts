@@ -4,6 +4,8 @@ import { API_LIMITS } from '../../api/index.ts';
 export const DOOR_LIMITS = {
   /** Open connections of one listener; more are refused. */
   connectionsMax: 10_000,
+  /** Those of callers that get only health checks. Beyond this, the oldest is closed. */
+  strangersMax: 256,
   /** Connections in a TLS handshake. Beyond this, the oldest is closed. */
   handshakesMax: 1_000,
   /** A connection must show its protocol within this time. */

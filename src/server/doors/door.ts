@@ -22,6 +22,7 @@ import { concatBytes } from '../../lib/index.ts';
 import { createTlsServer } from '../../tls/index.ts';
 import { DOOR_LIMITS, type DoorLimits } from '../base/limits.ts';
 import type { DoorTls } from '../config/secured-ports.ts';
+import { ProbePort, type ProbePortOptions } from './probe-port.ts';
 import { RequestQueue } from './request-queue.ts';
 import { asksForWebSocket, type Protocol, protocolOf } from './sniff.ts';
 
@@ -44,6 +45,8 @@ export interface DoorOptions {
   readonly tls?: DoorTls | null;
   /** Decides about each caller that has shown no certificate. Default: all are admitted. */
   readonly admits?: (socket: Socket) => boolean;
+  /** Answers the health checks of the other callers. Default: those are refused too. */
+  readonly probes?: ProbePortOptions['probes'];
   /** Serves the connections that speak HTTP/2. */
   readonly grpc: GrpcServer;
   /** Serves HTTP/1.1 requests. */
@@ -86,17 +89,13 @@ export async function openDoor(options: DoorOptions): Promise<Door> {
 /** ALPN protocols, the preferred one first. */
 const TLS_PROTOCOLS = ['h2', 'http/1.1'];
 
-function refusal(said: string, status = '400 Bad Request'): string {
-  const head = `HTTP/1.1 ${status}\r\ncontent-type: text/plain\r\nconnection: close\r\n\r\n`;
+function refusal(said: string): string {
+  const head = 'HTTP/1.1 400 Bad Request\r\ncontent-type: text/plain\r\nconnection: close\r\n\r\n';
   return `${head}${said}\n`;
 }
 
 const REFUSAL = refusal('this port speaks HTTP/1.1 and HTTP/2');
 const PLAIN = refusal('this port speaks TLS: write https://');
-const STRANGER =
-  'a caller with a public address is refused, because logins are off: switch them on, or add its ' +
-  'network to --trusted-networks';
-const FORBIDDEN = refusal(STRANGER, '403 Forbidden');
 
 const ADVICE: Readonly<Record<string, string>> = {
   EADDRINUSE: 'the address is in use: stop the other process, or choose another port',
@@ -109,6 +108,10 @@ class SniffingDoor implements Door {
   address: Address;
   readonly #grpc: GrpcServer;
   readonly #admits: (socket: Socket) => boolean;
+  readonly #probes: ProbePortOptions['probes'];
+  readonly #asksCertificate: boolean;
+  /** Null until the first caller is not admitted. */
+  #probePort: ProbePort | null = null;
   readonly #log: Log;
   readonly #onDefect: (error: unknown) => void;
   readonly #limits: DoorLimits;
@@ -139,6 +142,8 @@ class SniffingDoor implements Door {
     this.address = listen;
     this.#grpc = grpc;
     this.#admits = options.admits ?? (() => true);
+    this.#probes = options.probes ?? (() => false);
+    this.#asksCertificate = tls?.askCertificate === true;
     this.#log = log;
     this.#onDefect = options.onDefect ?? ((error) => log.error('a request failed', { error }));
     this.#limits = { ...DOOR_LIMITS, ...limits };
@@ -149,6 +154,8 @@ class SniffingDoor implements Door {
     this.#listener.on('connection', (socket) => {
       intake.noteAccept();
       this.#sniff(socket, false);
+      // If a certificate could admit the caller, it counts only after its handshake.
+      if (!this.#asksCertificate && !this.#admits(socket)) this.#strangers.count(socket);
     });
     this.#listener.on('drop', (data) =>
       this.#complain('too many connections', data?.remoteAddress),
@@ -316,8 +323,10 @@ class SniffingDoor implements Door {
         limits: { handshakesMax: this.#limits.handshakesMax },
       },
       (socket, shown) => {
-        if (this.#closing === null) this.#sniff(socket, true, shown !== null);
-        else socket.destroy();
+        if (this.#closing !== null) return void socket.destroy();
+        this.#sniff(socket, true, shown !== null);
+        const isJudgedNow = this.#asksCertificate && shown === null;
+        if (isJudgedNow && !this.#admits(socket)) this.#strangers.count(socket);
       },
     );
   }
@@ -344,7 +353,7 @@ class SniffingDoor implements Door {
       socket.pause();
       if (this.#tls !== null && !inside) this.#startTls(socket, protocol, seen);
       else if (hasCertificate || this.#admits(socket)) this.#handOver(socket, protocol, seen);
-      else this.#refuse(socket, STRANGER, FORBIDDEN);
+      else this.#handOverStranger(socket, protocol, seen);
     };
     socket.on('data', onData);
     socket.on('end', onEnd);
@@ -380,6 +389,25 @@ class SniffingDoor implements Door {
         this.#refuse(socket, 'a client speaks neither HTTP/1.1 nor HTTP/2');
         return;
     }
+  }
+
+  #handOverStranger(socket: Socket, protocol: Protocol, seen: Uint8Array): void {
+    if (protocol !== 'http1' && protocol !== 'http2') return this.#handOver(socket, protocol, seen);
+    this.#watch(socket, this.#limits.httpRequestMs);
+    socket.unshift(seen);
+    this.#strangers.serve(socket, protocol);
+  }
+
+  get #strangers(): ProbePort {
+    this.#probePort ??= new ProbePort({
+      probes: this.#probes,
+      limits: this.#limits,
+      clock: this.#clock,
+      log: this.#log,
+      complain: (message, remote) => this.#complain(message, remote),
+      onDefect: this.#onDefect,
+    });
+    return this.#probePort;
   }
 
   #serverFor(seen: Uint8Array): HttpServer {

@@ -28,6 +28,8 @@ export interface HttpHandlerOptions {
   readonly version: string;
   /** Prometheus text. */
   readonly metrics: () => Promise<string>;
+  /** A failed check names no reason, which may tell of other members. Default: false. */
+  readonly hidesReasons?: boolean;
   /** Called when a page fails. Default: only the client is told. */
   readonly onDefect?: (error: unknown) => void;
 }
@@ -39,6 +41,22 @@ interface Page {
 }
 
 const METRICS_TYPE = 'text/plain; version=0.0.4; charset=utf-8';
+const CHECKS_PATH = /^\/(livez|readyz)(?:\/(\w+))?$/;
+const HIDDEN_REASON = 'only trusted callers get the reason';
+
+/** Answers only health checks, for callers that may learn nothing else. False for other requests. */
+export function createProbeHandler(
+  options: HttpHandlerOptions,
+): (exchange: HttpExchange) => boolean {
+  const handle = createHttpHandler({ ...options, hidesReasons: true });
+  return (exchange) => {
+    const { method, path } = exchange;
+    const isCheck = path === '/health' || CHECKS_PATH.test(path);
+    if (!isCheck || (method !== 'GET' && method !== 'HEAD')) return false;
+    handle(exchange);
+    return true;
+  };
+}
 
 /**
  * The pages for operators and their tools, as etcd has them: /health, /livez, /readyz, /version,
@@ -67,7 +85,7 @@ export function createHttpHandler(options: HttpHandlerOptions): (exchange: HttpE
     ],
   ]);
   const answer = async ({ method, path, url }: HttpExchange): Promise<Page> => {
-    const [, kind, check] = /^\/(livez|readyz)(?:\/(\w+))?$/.exec(path) ?? [];
+    const [, kind, check] = CHECKS_PATH.exec(path) ?? [];
     const page = pages.get(path);
     if (page === undefined && kind === undefined) return json(404, { error: 'not found' });
     const query = new URLSearchParams(url.slice(path.length + 1));
@@ -97,7 +115,7 @@ async function health(options: HttpHandlerOptions, query: URLSearchParams): Prom
   const reason = await sickness(options, query);
   const { health: tally } = options;
   if (tally !== undefined) tally[reason === null ? 'successes' : 'failures']++;
-  if (reason !== null) return json(503, { health: 'false', reason });
+  if (reason !== null) return json(503, { health: 'false', reason: shown(options, reason) });
   return json(200, { health: 'true', reason: '' });
 }
 
@@ -157,9 +175,13 @@ async function checked(
   const isGood = results.every(([, failure]) => failure === null);
   if (isGood && !query.has('verbose')) return text(200, 'ok');
   const lines = results.map(([each, failure]) =>
-    failure === null ? `[+]${each} ok` : `[-]${each} failed: ${failure}`,
+    failure === null ? `[+]${each} ok` : `[-]${each} failed: ${shown(options, failure)}`,
   );
   return isGood ? text(200, [...lines, 'ok'].join('\n')) : text(503, lines.join('\n'));
+}
+
+function shown({ hidesReasons }: HttpHandlerOptions, reason: string): string {
+  return hidesReasons === true ? HIDDEN_REASON : reason;
 }
 
 /** Clients of etcd look at the first three, and take `x.y.z` for a version. */

@@ -47,7 +47,7 @@ import { allowOrigins, forHost } from './browsers.ts';
 import { openCallBudget } from './call-budget.ts';
 import { connectionsMaxOf, readDescriptors } from './descriptors.ts';
 import { type Door, type DoorOptions, openDoor } from './door.ts';
-import { createHttpHandler, type HttpHandlerOptions } from './http.ts';
+import { createHttpHandler, createProbeHandler, type HttpHandlerOptions } from './http.ts';
 import { openMetricsDoors } from './metrics-doors.ts';
 import { readProbe } from './readiness.ts';
 import type { ServiceLimits } from './service-limits.ts';
@@ -138,7 +138,8 @@ export async function openDoors(parts: DoorParts): Promise<Doors> {
     serveWebSocket(upgrade, forHost(hosts, upgrade.request, handle), host);
   const limits = { connectionsMax: await connectionsMax(config, io) };
   const options = { grpc, http, webSocket, intake, log: io.log, limits, onDefect };
-  const { doors, urls } = await openPlaces(parts, { ...options, admits: strangers.admits });
+  const forStrangers = { admits: strangers.admits, probes: createProbeHandler(pages) };
+  const { doors, urls } = await openPlaces(parts, { ...options, ...forStrangers });
   const metricsParts = { ...parts, host, onDefect };
   await openMetricsDoors({ ...metricsParts, tlsOf: (place) => tlsOf(place, secured) }, pages);
   const drain = async (): Promise<void> => {

@@ -1,10 +1,16 @@
 import { EventEmitter, once } from 'node:events';
+import { readFileSync } from 'node:fs';
 import { Agent, request } from 'node:http';
-import { Server } from 'node:net';
+import { connect as connectHttp2 } from 'node:http2';
+import { connect, Server, type Socket } from 'node:net';
 import { networkInterfaces } from 'node:os';
+import { connect as connectTls } from 'node:tls';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { systemClock, systemNetwork } from '../../io/index.ts';
+import { Clerk } from '../../client/index.ts';
+import { silentLog, systemClock, systemNetwork } from '../../io/index.ts';
+import { Authority } from '../../tls/testing/authority.ts';
 import { askMembers } from '../../transport/index.ts';
+import { DOOR_LIMITS } from '../base/limits.ts';
 import { testMember } from '../calls/testing/member.ts';
 import { startServer } from '../server.ts';
 
@@ -12,8 +18,8 @@ import { startServer } from '../server.ts';
 function callFrom(address: string): void {
   const spy = vi.spyOn(Server.prototype as EventEmitter, 'emit');
   spy.mockImplementation(function (this: Server, event, ...given) {
-    if (event === 'connection')
-      Object.defineProperty(given[0], 'remoteAddress', { value: address });
+    if (event === 'connection' || event === 'secureConnection')
+      Object.defineProperty(given[0], 'remoteAddress', { value: address, configurable: true });
     return EventEmitter.prototype.emit.call(this, event, ...given);
   });
   onTestFinished(() => spy.mockRestore());
@@ -46,6 +52,149 @@ test.each([
   const [asked] = await Promise.allSettled([askMembers(asking)]);
   expect(asked.status).toBe(serves ? 'fulfilled' : 'rejected');
 });
+
+function dial(url: string): Socket {
+  const socket = connect(Number(new URL(url).port), '127.0.0.1');
+  onTestFinished(() => void socket.destroy());
+  return socket;
+}
+
+/** Sends requests at once, and returns all that arrives until the member hangs up. */
+async function answersTo(socket: Socket, ...heads: string[]): Promise<string> {
+  const text = (head: string): string => head.replace(/$/m, ' HTTP/1.1\r\nhost: balancer');
+  socket.write(heads.map((head) => `${text(head)}\r\n\r\n`).join(''));
+  return (await socket.toArray()).join('');
+}
+
+const statusesIn = (answers: string): string => String(answers.match(/(?<=HTTP\/1.1 )\d+/g));
+
+const CHECKS = ['/livez', '/readyz', '/health', '/health?serializable=true', '/readyz/non_learner'];
+const OTHERS = [
+  ...'/ /metrics /version /dashboard /v3/kv/range /quorate/v1/status /healthz /health/'.split(' '),
+  ...'/readyz/../metrics /livez/..%2fmetrics /metrics?/health //health /health;/metrics'.split(' '),
+];
+const UPGRADE = '\r\nconnection: upgrade\r\nupgrade: websocket\r\nsec-websocket-version: 13';
+
+test('a stranger gets one health check on each connection, and nothing else', async () => {
+  const warnings: string[] = [];
+  const log = { ...silentLog, warn: (line: string) => void warnings.push(line) };
+  const { url } = await testMember({ log, hostWhitelist: ['db.example'] });
+  callFrom(STRANGER);
+  const status = async (...heads: string[]) => statusesIn(await answersTo(dial(url), ...heads));
+  for (const path of CHECKS) {
+    expect([path, await status(`GET ${path}`), await status(`HEAD ${path}`)]).toEqual([
+      path,
+      '200',
+      '200',
+    ]);
+  }
+  expect(await status('GET /readyz', 'GET /metrics', 'GET /livez')).toBe('200');
+  expect(await status(`GET /livez${UPGRADE}`)).toBe('200');
+  expect(warnings).toEqual([]);
+  const refused = [
+    ...OTHERS.map((path) => `GET ${path}`),
+    'POST /health',
+    `GET /v3/watch${UPGRADE}`,
+  ];
+  for (const head of refused) expect([head, await status(head)]).toEqual([head, '403']);
+  expect(warnings).toEqual([expect.stringContaining('--trusted-networks')]);
+});
+
+test('a failed check tells only a trusted caller its reason', async () => {
+  const { url, json } = await testMember();
+  await json('maintenance/alarm', { action: 'ACTIVATE', memberID: 0, alarm: 'CORRUPT' });
+  const ask = (path: string) => answersTo(dial(url), `GET ${path}\r\nconnection: close`);
+  for (const path of ['/health', '/readyz']) expect(await ask(path)).toMatch(/ 503 .*CORRUPT/s);
+  callFrom(STRANGER);
+  for (const path of ['/health', '/readyz?verbose'])
+    expect(await ask(path)).toMatch(/ 503 (?!.*CORRUPT).*only trusted callers/s);
+});
+
+/** The headers of the answer. It resolves only when the member has ended the connection. */
+async function overHttp2(url: string, headers: Record<string, string>, tls = {}) {
+  const session = connectHttp2(url, tls);
+  const closed = once(session, 'close');
+  const [answer] = await once(session.request(headers).end().resume(), 'response');
+  await closed;
+  return answer;
+}
+
+test('over HTTP/2, a stranger gets health checks, and a clerk learns why it is refused', async () => {
+  const { url } = await testMember();
+  callFrom(STRANGER);
+  expect(await overHttp2(url, { ':path': '/readyz' })).toMatchObject({ ':status': 200 });
+  expect(await overHttp2(url, { ':path': '/metrics' })).toMatchObject({ ':status': 403 });
+  const call = { ':method': 'POST', 'content-type': 'application/grpc', te: 'trailers' };
+  for (const path of ['/etcdserverpb.KV/Range', '/readyz'])
+    expect(await overHttp2(url, { ...call, ':path': path })).toMatchObject({ 'grpc-status': '14' });
+  await using clerk = await Clerk.connect({ endpoints: [url] });
+  await expect(clerk.status()).rejects.toThrow('--trusted-networks');
+});
+
+/** A member with TLS. `asks`: a caller may show a certificate. */
+async function tlsMember(asks: boolean) {
+  const authority = new Authority();
+  onTestFinished(() => authority.remove());
+  const issued = authority.issue();
+  const { url } = await testMember({
+    listenClientUrls: ['https://127.0.0.1:0'],
+    clientTls: { ...issued, ...(asks && { trustedCaFile: authority.caFile, certOptional: true }) },
+  });
+  const [ca, cert, key] = [authority.caFile, issued.certFile, issued.keyFile].map((file) =>
+    readFileSync(file),
+  );
+  const open = (shown = {}) => connectTls({ socket: dial(url), host: '127.0.0.1', ca, ...shown });
+  return { url, ca, open, shown: { cert, key } };
+}
+
+test.each([false, true])('TLS admits no stranger, unless by a certificate: %s', async (asks) => {
+  const { url, ca, open, shown } = await tlsMember(asks);
+  callFrom(STRANGER);
+  expect(statusesIn(await answersTo(open(), 'GET /readyz'))).toBe('200');
+  expect(await overHttp2(url, { ':path': '/readyz' }, { ca })).toMatchObject({ ':status': 200 });
+  expect(statusesIn(await answersTo(open(), 'GET /version'))).toBe('403');
+  const version = await answersTo(open(shown), 'GET /version\r\nconnection: close');
+  expect(statusesIn(version)).toBe(asks ? '200' : '403');
+});
+
+/** Members that start from now on keep only two connections of strangers. */
+function allowTwoStrangers(): void {
+  const { strangersMax } = DOOR_LIMITS;
+  Object.assign(DOOR_LIMITS, { strangersMax: 2 });
+  onTestFinished(() => void Object.assign(DOOR_LIMITS, { strangersMax }));
+}
+
+test.each(['plain', 'TLS'])('idle strangers make room for a health check: %s', async (kind) => {
+  allowTwoStrangers();
+  const secured = kind === 'TLS' ? await tlsMember(true) : null;
+  const { url } = secured ?? (await testMember());
+  const open = async (): Promise<Socket> => {
+    const socket = secured?.open() ?? dial(url);
+    await once(socket, secured ? 'session' : 'connect');
+    return socket;
+  };
+  callFrom(STRANGER);
+  const [oldest, older] = [await open(), await open()];
+  expect(statusesIn(await answersTo(await open(), 'GET /livez'))).toBe('200');
+  // Without the bound, the oldest one would get an answer too.
+  const late = await answersTo(oldest, 'GET /livez').catch(() => '');
+  expect([late, statusesIn(await answersTo(older, 'GET /livez'))]).toEqual(['', '200']);
+});
+
+test.each(['logins', 'a certificate'])(
+  'public callers with %s have no such bound',
+  async (proof) => {
+    allowTwoStrangers();
+    const secured = proof === 'logins' ? null : await tlsMember(true);
+    const plain = secured ? null : await testMember();
+    await plain?.enableLogins();
+    callFrom(STRANGER);
+    const sockets = [1, 2, 3, 4].map(() => secured?.open(secured.shown) ?? dial(plain?.url ?? ''));
+    await Promise.all(sockets.map((socket) => once(socket, secured ? 'session' : 'connect')));
+    const answers = sockets.map((socket) => answersTo(socket, 'GET /version\r\nconnection: close'));
+    expect(statusesIn(String(await Promise.all(answers)))).toBe('200,200,200,200');
+  },
+);
 
 test('a stranger may log in, and loses its connection when logins are switched off', async () => {
   const member = await testMember({ bcryptCost: 4 });
