@@ -130,19 +130,18 @@ test.each([0, 90])(
   },
 );
 
-test('the lines for TLS reach a cluster of init, and without them the error names the cause', async () => {
+test('the lines for TLS reach a cluster of init with no certificate, and without them the error names the cause', async () => {
   const host = '127.0.0.11';
   const site = await Site.open([host]);
   await site.start(host);
-  expect(await quorate(['init', site.file(), '--user', 'proxy'])).toMatchObject({ code: 0 });
   await site.asRoot(host, 'user', 'add', `${ANN.user}:${ANN.password}`);
   await site.asRoot(host, 'user', 'grant-role', ANN.user, 'root');
   const members = upTo(3).map(() => site.urlOf(host));
   const clerkOf = ({ url, fetch }: Awaited<ReturnType<typeof startNginx>>, options = {}) =>
     connect({ url, store: 'quorate', fetch }, options);
-  const nginx = await startNginx(members, (name) => site.file(name.replace(/^proxy/, 'users/$&')));
+  const nginx = await startNginx(members, (name) => site.file(name));
   await (await clerkOf(nginx, { auth: ANN })).put('k', 'v');
-  expect((await failureOf((await clerkOf(nginx)).get('k'))).code).toBe('PERMISSION_DENIED');
+  expect((await failureOf((await clerkOf(nginx)).get('k'))).code).toBe('LOGIN_REQUIRED');
   const plain = await clerkOf(await startNginx(members));
   expect((await failureOf(plain.status())).message).toContain('let the proxy use https://');
 });
