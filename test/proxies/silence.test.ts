@@ -64,6 +64,49 @@ describe('a read that is given up', () => {
   });
 });
 
+describe('behind a proxy that keeps choosing a frozen member', () => {
+  /** Each bit of `frozen` says whether one of the next POSTs goes there. */
+  async function unlucky(frozen: number) {
+    const parts = await behindProxies();
+    const { world, clerk, proxy, pass } = parts;
+    await world.run(clerk.put('k', ''));
+    const lost: AbortSignal[] = [];
+    let posts = 0;
+    proxy.fetch = (url, init) => {
+      if (((frozen >> Math.min(posts++, 31)) & 1) === 0) return pass(url, init);
+      lost.push(init.signal);
+      return never();
+    };
+    return { ...parts, lost };
+  }
+
+  test('each lost POST costs a read or a write only 1.5 s, and is closed', async () => {
+    for (const frozen of [0b111, 0b1_0101, 0b1_1011, 0b11_1111, 0b101_0101_0101]) {
+      for (const kind of ['read', 'write']) {
+        const { world, clerk, lost, msOf } = await unlucky(frozen);
+        const call = kind === 'read' ? clerk.get('k', PATIENT) : clerk.append('k', 'x', PATIENT);
+        const ms = await msOf(call);
+        expect(ms).toBeLessThan(lost.length * 1_500 + 900);
+        expect(lost.filter(({ aborted }) => !aborted)).toEqual([]);
+        expect(await world.run(clerk.get('k', PATIENT))).toBe(kind === 'read' ? '' : 'x');
+      }
+    }
+  });
+
+  test('a long outage gets no more copies', async () => {
+    const { clerk, clock, lost, msOf } = await unlucky(-1);
+    const stop = new AbortController();
+    const read = later(clerk.get('k', { ...PATIENT, signal: stop.signal }));
+    await msOf(sleep(clock, 60_000));
+    lost.length = 0;
+    await msOf(sleep(clock, 60_000));
+    // Each POST then waits for 12 s.
+    expect(lost.length).toBeOneOf([4, 5]);
+    stop.abort();
+    await expect(read).rejects.toThrow();
+  });
+});
+
 describe('after an outage in which all POSTs vanish', () => {
   test.each([50_000, 100_000, 150_000])('for %i ms, writes soon go on', async (outageMs) => {
     const { world, clock, clerk, proxy, pass, msOf } = await behindProxies();
@@ -126,6 +169,14 @@ describe('a slow link', () => {
     const { world, clerk, putMany } = await onLink({ bytesPerMs: 1_000, delayMs: 4_000 });
     await putMany(1, 1);
     expect(await world.run(clerk.get('k'))).toBe('x');
+  });
+
+  test('gets no copies once it has answered', async () => {
+    const { sizes, putMany } = await onLink({ bytesPerMs: 1_000, delayMs: 4_000 });
+    await putMany(1, 1);
+    sizes.length = 0;
+    await putMany(1, 1);
+    expect(sizes).toHaveLength(1);
   });
 });
 

@@ -5,6 +5,7 @@
  *   channel.ts   divides requests among POSTs, and reports the failed ones to the link
  *   proxy.ts     one endpoint: its login, its timeouts, and the pauses that it asks for
  *   post.ts      one POST and its frames
+ *   copies.ts    sends a silent POST again, while the first one goes on
  *   failures.ts  explains answers that do not come from a member
  *   caller-context.ts  keeps a caller's async context away from `fetch`
  *   http2-connections.ts  closes the dead connections that Node's `fetch` would keep

@@ -11,6 +11,8 @@ export const FETCH_LIMITS = {
   /** A POST ends if no byte arrives for this long. Each such end doubles the time of its repeat. */
   silenceMs: 1_500,
   silenceDoublingsMax: 3,
+  /** This many repeats of a small POST send a copy after each `silenceMs` of their time. */
+  copiedRepeatsMax: 2,
   /** `fetch` reports no progress of an upload, so its time grows with its size. */
   uploadBytesPerMs: 256,
   uploadDoublingsMax: 5,

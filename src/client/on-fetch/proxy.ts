@@ -13,6 +13,7 @@ import { authorityOf, type Endpoint, endpointText } from '../connection/endpoint
 import type { LoginCall } from '../connection/grpc-connection.ts';
 import { decoded, type MemberIo, withToken } from '../connection/member-call.ts';
 import { CLERK_LIMITS } from '../limits.ts';
+import { withCopies } from './copies.ts';
 import { errorOf, type Failure } from './failures.ts';
 import { closeDeadConnections } from './http2-connections.ts';
 import { FETCH_LIMITS } from './limits.ts';
@@ -53,6 +54,8 @@ export class ProxyClient {
   readonly #io: FetchIo;
   /** Timeouts in a row: of each query, of `COMMANDS`, and under `this` of other requests. */
   readonly #silences = new WeakMap<object, number>();
+  /** Those of these keys whose latest POST has timed out. A slow answer is no reason for copies. */
+  readonly #unanswered = new WeakSet<object>();
   /** Falls when a large POST times out, and rises with quick ones. */
   #linkBytesMax: number = FETCH_LIMITS.postBytesMax;
   #pause: { readonly untilMs: number; readonly failure: Failure } | null = null;
@@ -111,7 +114,11 @@ export class ProxyClient {
     const allowedMs = waitMs + timeoutMsOf(body.length, silences);
     const early = this.isWorker && waitMs > 0 ? `&${FETCH_EARLY_HELLO}` : '';
     const url = this.#url + route + (cluster === undefined ? '' : queryOf(cluster) + early);
-    const failure = await send({ ...sending, url, token, allowedMs }, this.#io);
+    const isRepeat = keys.some((key) => this.#unanswered.has(key));
+    const mayCopy = isRepeat && size === 'small' && waitMs === 0;
+    const io = mayCopy ? this.#copying(silences) : this.#io;
+    const failure = await send({ ...sending, url, token, allowedMs }, io);
+    for (const key of keys) this.#unanswered[failure?.type === 'silence' ? 'add' : 'delete'](key);
     // A clerk that serves one request may be closed before any of its POSTs counts as silent.
     const isUnanswered = failure?.type === 'silence' || (failure === CANCELLED && waitMs === 0);
     if (isUnanswered) closeDeadConnections(clock);
@@ -127,6 +134,15 @@ export class ProxyClient {
       if (fitsTwice) this.#linkBytesMax = Math.max(this.#linkBytesMax, 2 * body.length);
     }
     return failure;
+  }
+
+  /** Doubled times alone would leave a call of 5 s only two real chances to miss a frozen member. */
+  #copying(silences: number): FetchIo {
+    const { silenceMs: everyMs, copiedRepeatsMax } = FETCH_LIMITS;
+    // A Worker has few requests, and a long outage must not pile them up at the proxy.
+    if (this.isWorker || silences > copiedRepeatsMax) return this.#io;
+    const { fetch, clock } = this.#io;
+    return { ...this.#io, fetch: withCopies(fetch, { clock, everyMs, count: 2 ** silences - 1 }) };
   }
 
   async #first(sending: Omit<Sending, 'onFrame'>): Promise<Uint8Array | Failure> {
