@@ -38,8 +38,13 @@ export class DiskWatch {
   readonly #raft: Raft;
   readonly #deadMs: number;
   readonly #report: StallReport;
-  /** When the last process pause ended. No write could be seen to finish during it. */
+  /**
+   * When the last process pause ended, less the wait before it. No write could be seen to finish
+   * during a pause, so only that time does not count.
+   */
   #awokeMs: number;
+  /** The log's wait at the last tick. */
+  #waitedMs = 0;
   /** An uncommitted entry whose commit is timed; null if there is none. */
   #probe: { readonly index: number; readonly sinceMs: number } | null = null;
   /** When the disks last seemed saturated; null if they never did. */
@@ -57,7 +62,7 @@ export class DiskWatch {
 
   /** The process was paused until now. */
   awoke(): void {
-    this.#awokeMs = this.#parts.clock.nowMs();
+    this.#awokeMs = this.#parts.clock.nowMs() - this.#waitedMs;
   }
 
   /** The latest wait for this disk that reached the request timeout; 0 if there was none lately. */
@@ -80,6 +85,7 @@ export class DiskWatch {
     const { wal, clock } = this.#parts;
     const nowMs = clock.nowMs();
     const waitingMs = Math.floor(Math.min(wal.waitingMs() ?? 0, nowMs - this.#awokeMs));
+    this.#waitedMs = waitingMs;
     const hungMs = wal.lacksRoom === true ? 0 : waitingMs;
     if (hungMs >= this.#deadMs) {
       throw new Error(`the disk has not finished a write for ${hungMs} ms`);

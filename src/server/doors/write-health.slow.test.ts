@@ -1,6 +1,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { quorate } from '../../cli/testing/process.ts';
 import { systemDisk } from '../../io/index.ts';
+import { REPLICA_LIMITS } from '../../replica/index.ts';
 import { Members } from '../testing/members.ts';
 
 /* A cluster that answers reads, but takes no writes, must not look healthy. */
@@ -35,6 +36,13 @@ function hangingDisks(): { readonly directories: string[]; resume(): void } {
   return { directories, resume: () => resumed.resolve() };
 }
 
+/** Members that start from now on outlast a hung disk, so that a test need not race their stop. */
+function neverGiveUpDisks(): void {
+  const { diskStalledMs } = REPLICA_LIMITS;
+  Object.assign(REPLICA_LIMITS, { diskStalledMs: Number.POSITIVE_INFINITY });
+  onTestFinished(() => void Object.assign(REPLICA_LIMITS, { diskStalledMs }));
+}
+
 /** Three members. After `prepare`, the disks of `count` followers hang. `url` is the leader's. */
 async function withHungFollowers(prepare: (members: Members) => Promise<unknown>, count = 2) {
   const disks = hangingDisks();
@@ -56,6 +64,7 @@ async function withHungFollowers(prepare: (members: Members) => Promise<unknown>
 }
 
 test('a leader reports that writes are stalled, until they commit again', async () => {
+  neverGiveUpDisks();
   const { url, disks } = await withHungFollowers((members) => members.append('a'));
   const put = await fetch(`${url}/v3/kv/put`, { method: 'POST', body: '{"key":"eA=="}' });
   expect(await put.text()).toContain('timed out');
@@ -81,6 +90,7 @@ test('a leader reports that writes are stalled, until they commit again', async 
 });
 
 test('doctor explains a login that times out because writes are stalled', async () => {
+  neverGiveUpDisks();
   const { url, members } = await withHungFollowers(async (started) => {
     await started.append('a');
     for (const [path, body] of [
@@ -111,6 +121,7 @@ test('a member that has stopped for a hung disk no longer counts as a running pe
 });
 
 test('a follower reports its own stalled disk, while the others take writes', async () => {
+  neverGiveUpDisks();
   const { url, disks, members, hung } = await withHungFollowers((all) => all.append('a'), 1);
   const [name = ''] = hung;
   const own = members.clientUrl(name);
@@ -134,6 +145,7 @@ test('a follower reports its own stalled disk, while the others take writes', as
 });
 
 test('a member that is stopped while its disk hangs closes its links', async () => {
+  neverGiveUpDisks();
   const { url, disks, members, hung } = await withHungFollowers((all) => all.append('a'), 1);
   expect(await output(url, 'put', 'k', 'v')).toMatch(/^0/);
   const server = members.servers.get(hung[0] ?? '');
