@@ -17,7 +17,7 @@ export interface RaceOptions {
   readonly onHangUp: () => void;
 }
 
-/** Dials in several ways, and becomes the first connection that opens. Write only after `onOpen`. */
+/** Dials in several ways, and becomes the first one that opens. Write only after `onOpen`. */
 export class RacedConnection implements Connection {
   readonly remote: string;
   readonly #options: RaceOptions;

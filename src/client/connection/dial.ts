@@ -61,7 +61,8 @@ export function dialer(tls: ClerkTls | undefined): Dial {
   };
 }
 
-const NO_HTTP2 = `does not speak HTTP/2 without TLS: is it an https:// endpoint? Or ${HTTP1_PROXY}?`;
+const NO_HTTP2 =
+  'does not speak HTTP/2 without TLS: is it an https:// endpoint? ' + `Or ${HTTP1_PROXY}?`;
 
 const HUNG_UP = 'hung up unanswered: is this a peer port, or did the member stop?';
 const NOT_OFFERED = `does not offer HTTP/2: it seems to be ${HTTP1_PROXY}`;

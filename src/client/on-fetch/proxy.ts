@@ -136,7 +136,7 @@ export class ProxyClient {
     return failure;
   }
 
-  /** Doubled times alone would leave a call of 5 s only two real chances to miss a frozen member. */
+  /** With doubled times alone, two POSTs to a frozen member would use up a call's 5 s. */
   #copying(silences: number): FetchIo {
     const { silenceMs: everyMs, copiedRepeatsMax } = FETCH_LIMITS;
     // A Worker has few requests, and a long outage must not pile them up at the proxy.

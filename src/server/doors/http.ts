@@ -44,7 +44,7 @@ const METRICS_TYPE = 'text/plain; version=0.0.4; charset=utf-8';
 const CHECKS_PATH = /^\/(livez|readyz)(?:\/(\w+))?$/;
 const HIDDEN_REASON = 'only trusted callers get the reason';
 
-/** Answers only health checks, for callers that may learn nothing else. False for other requests. */
+/** Answers only health checks, and hides their reasons. Otherwise returns false. */
 export function createProbeHandler(
   options: HttpHandlerOptions,
 ): (exchange: HttpExchange) => boolean {

@@ -119,7 +119,7 @@ async function overHttp2(url: string, headers: Record<string, string>, tls = {})
   return answer;
 }
 
-test('over HTTP/2, a stranger gets health checks, and a clerk learns why it is refused', async () => {
+test('over HTTP/2, a stranger gets health checks, and a clerk gets the reason', async () => {
   const { url } = await testMember();
   callFrom(STRANGER);
   expect(await overHttp2(url, { ':path': '/readyz' })).toMatchObject({ ':status': 200 });

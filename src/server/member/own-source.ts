@@ -20,7 +20,7 @@ import { isIn, type Networks } from '../settings/networks.ts';
  * to the peer. So the kernel's choice remains the last attempt, and the only one if it is trusted.
  */
 
-/** After this many hang-ups in a row without an answer, one call leaves the choice to the kernel. */
+/** After this many hang-ups in a row without an answer, the kernel chooses for one call. */
 const HANG_UPS_MAX = 7;
 
 export interface OwnSourceParts {
