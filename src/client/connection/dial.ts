@@ -61,8 +61,7 @@ export function dialer(tls: ClerkTls | undefined): Dial {
   };
 }
 
-const NO_HTTP2 =
-  'does not speak HTTP/2 without TLS: is it an https:// endpoint? ' + `Or ${HTTP1_PROXY}?`;
+const NO_H2C = `does not speak HTTP/2 without TLS: is it an https:// endpoint? Or ${HTTP1_PROXY}?`;
 
 const HUNG_UP = 'hung up unanswered: is this a peer port, or did the member stop?';
 const NOT_OFFERED = `does not offer HTTP/2: it seems to be ${HTTP1_PROXY}`;
@@ -78,7 +77,7 @@ function plain(socket: Socket): Dialled {
   return {
     socket,
     problem(error: (Error & Facts) | null) {
-      if (error?.code === 'ERR_HTTP2_ERROR') return { code: 'tls', text: NO_HTTP2 };
+      if (error?.code === 'ERR_HTTP2_ERROR') return { code: 'tls', text: NO_H2C };
       const hasHungUp = error?.code === 'ECONNRESET' || (error === null && hasEnded);
       return hasHungUp ? { code: 'notGrpc', text: HUNG_UP } : null;
     },
