@@ -34,6 +34,8 @@ export function setClocksWrong(seed: number, { trace }: SequelOptions): Promise<
   return withVirtualGlobals('sim', async () => {
     const members = new Stream(seed, 'plan clock members').pick([1, 3, 3]);
     const scene = new Scene(drawAppPlan(seed, [], { members, quiet: true }), null, trace);
+    // Otherwise a job would store the paths of its stack, which differ between machines.
+    scene.mustReplay = true;
     let failure: Error | null = null;
     try {
       await new WrongClocks(scene).run();
