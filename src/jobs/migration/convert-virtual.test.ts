@@ -1,5 +1,5 @@
 import { setTimeout as wait } from 'node:timers/promises';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import type { Clerk } from '../../client/index.ts';
 import { queue, type WorkOptions, watchJobs } from '../../recipes/index.ts';
 import { beforeTxn } from '../../recipes/testing/races.ts';
@@ -367,6 +367,22 @@ test('adds that wait for a dead old worker keep their order, and obey their sign
     for (const n of [1, 2, 3]) adds.push(jobs.add(await wait(700, n), { group: 'g' }));
     await Promise.all(adds);
     expect([await hasty, await starts(scene)]).toEqual(['CANCELLED_NOT_APPLIED', [1, 2, 3]]);
+  }));
+
+test('a caller that waits for a dead old worker goes on if a rival seals first', () =>
+  withQueue(async (scene) => {
+    const { clerk, jobs } = scene;
+    const { id: lease } = await clerk.leases.grant({ ttlMs: 10_000 });
+    await clerk.put('queue/q/worker/w', '{"v":1,"holder":"h:1"}', { lease });
+    // The caller's first read looks for the worker that has prevented its own seal.
+    const range = vi.spyOn(clerk, 'range').mockImplementationOnce(async (span, options) => {
+      await clerk.leases.revoke(lease);
+      await seal(new OldKeysOf(clerk, new Keys('q'), {}));
+      return await clerk.range(span, options);
+    });
+    await jobs.add('first');
+    expect(JSON.stringify(range.mock.calls[0])).toContain('worker/');
+    expect(await starts(scene)).toEqual(['first']);
   }));
 
 test('a listener resumes from before the conversion, and gets no false change', () =>

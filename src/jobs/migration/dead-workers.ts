@@ -1,7 +1,7 @@
 import { OLD_WORKER_FOLDERS } from '../../api/index.ts';
 import { type Clock, sleepOrThrow } from '../../io/index.ts';
 import { hasCode, RECIPE_LIMITS } from '../../work/index.ts';
-import type { Keys } from '../format/index.ts';
+import { afterFolder, type Keys } from '../format/index.ts';
 import { seal } from './convert.ts';
 import type { OldKeys } from './old-keys.ts';
 import { isUnconverted, missingStepOf, refusedQueueOf } from './refusals.ts';
@@ -38,7 +38,9 @@ export async function sealAfterDeadWorkers(queue: OldKeys, clock: Clock): Promis
 async function leasesOf({ store, calls }: OldKeys, { root }: Keys): Promise<Map<bigint, number>> {
   const leftMs = new Map<bigint, number>();
   for (const folder of OLD_WORKER_FOLDERS) {
-    const { entries } = await store.range({ prefix: root + folder }, { ...calls, limit: 8 });
+    // A rival may have sealed the namespace by now, and the seal refuses a read of the prefix.
+    const span = { from: `${root}${folder}\0`, to: afterFolder(root + folder) };
+    const { entries } = await store.range(span, { ...calls, limit: 8 });
     for (const { lease } of entries) {
       const found = lease === undefined ? null : await store.leases.timeToLive(lease, calls);
       if (lease !== undefined && found !== null) leftMs.set(lease, found.remainingMs);
