@@ -20,6 +20,7 @@ import {
   type RecipeContext,
   type Rules,
   type Run,
+  readCron,
   runInTime,
   STRING,
   TIMEOUT,
@@ -126,8 +127,11 @@ export async function schedule<D extends AnyFormat = 'text'>(
   check('schedule: work', work, FUNCTION);
   checkOptions('schedule', options, RULES);
   const { timezone = 'UTC', catchUp = 'latest' } = options;
-  const times = parseCron(cron, timezone);
+  const { cron: own, doubt } = readCron(cron, timezone);
+  const times = parseCron(own, timezone);
   const keys = scheduleKeys(name);
+  const pattern = JSON.stringify({ cron: own, timezone });
+  if (doubt !== null && (await context.clerk.get(keys.pattern)) !== pattern) throw doubt;
   const what = `schedule ${JSON.stringify(name)}`;
   let hasEnded = false;
   const nextDueMs = (afterMs: number): number | null =>
@@ -140,7 +144,7 @@ export async function schedule<D extends AnyFormat = 'text'>(
     timeoutMs: options.timeoutMs,
     lastKey: keys.last,
     patternKey: keys.pattern,
-    pattern: JSON.stringify({ cron, timezone }),
+    pattern,
     work(run) {
       const key = runKeyOf(context, keys.last, run.dueAt.toISOString());
       return watched({ ...run, key, tx: context.shown<D>(run.tx) });

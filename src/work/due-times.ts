@@ -1,5 +1,6 @@
 import { Cron } from 'croner';
 import { KvError } from '../api/index.ts';
+import { adviceFor, refusalOf, translated } from './cron-forms.ts';
 import { messageOf } from './failures.ts';
 
 /** The times of a pattern or an interval. */
@@ -16,27 +17,53 @@ export function everyFrom(anchorMs: number, everyMs: number): DueTimes {
   };
 }
 
+/** A caller's pattern. */
+export interface GivenCron {
+  /** The form to parse and to store. */
+  readonly cron: string;
+  /** Throw it unless the schedule has this pattern already, and so must keep its times. */
+  readonly doubt: KvError | null;
+}
+
+/** @throws KvError as `parseCron`. */
+export function readCron(pattern: string, timezone: string): GivenCron {
+  const [cron, said] = [translated(pattern), refusalOf(pattern)];
+  const doubt = said === null ? null : wrongCron(pattern, said);
+  if (doubt !== null && cron !== pattern) throw doubt;
+  try {
+    parseCron(cron, timezone, pattern);
+  } catch (error) {
+    throw doubt ?? error;
+  }
+  return { cron, doubt };
+}
+
+function wrongCron(pattern: string, said: string, options?: ErrorOptions): KvError {
+  const what = `schedule: cron ${JSON.stringify(pattern)}`;
+  return new KvError('INVALID_ARGUMENT', `${what}: ${said}`, options);
+}
+
 /**
- * Parses a pattern. The result has no timer.
+ * Parses a stored pattern, which errors call `shown`. The result has no timer.
  * @throws KvError INVALID_ARGUMENT for a wrong pattern or time zone.
  */
-export function parseCron(pattern: string, timezone: string): Cron {
+export function parseCron(pattern: string, timezone: string, shown = pattern): Cron {
   try {
     new Intl.DateTimeFormat('en-US', { timeZone: timezone });
   } catch (cause) {
     const said = `expected a name such as "Europe/Berlin", got ${JSON.stringify(timezone)}`;
     throw new KvError('INVALID_ARGUMENT', `schedule: timezone: ${said}`, { cause });
   }
-  const what = `schedule: cron ${JSON.stringify(pattern)}`;
   let cron: Cron;
   try {
     // A list of hours names fixed times, which a change of the clocks neither repeats nor drops.
     cron = new Cron(pattern, { timezone, fixedTimeRule: 'no-wildcard' });
   } catch (cause) {
-    throw new KvError('INVALID_ARGUMENT', `${what}: ${messageOf(cause)}`, { cause });
+    const said = messageOf(cause).replace(/^CronPattern: |\.$/g, '');
+    throw wrongCron(shown, `${said}; ${adviceFor(said)}`, { cause });
   }
   if (cron.nextRun(new Date(0)) !== null) return cron;
-  throw new KvError('INVALID_ARGUMENT', `${what}: no date matches it; check its day and month`);
+  throw wrongCron(shown, 'no date matches it; check its day and month');
 }
 
 /** The last due time up to `now`, and at least `first`, which must be a due time. */

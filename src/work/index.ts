@@ -8,6 +8,7 @@
  *   runner.ts      limits the time and the repetitions of a run
  *   failures.ts    classifies and describes errors
  *   json.ts        stores the application's values
+ *   cron-forms.ts  the patterns of other schedulers
  *   due-times.ts   the due times of a cron pattern
  */
 
@@ -31,7 +32,7 @@ export {
   withMethod,
 } from './arguments.ts';
 export { contextOf, perClerk, type RecipeContext } from './context.ts';
-export { type DueTimes, everyFrom, latestDue, parseCron } from './due-times.ts';
+export { type DueTimes, everyFrom, latestDue, parseCron, readCron } from './due-times.ts';
 export { hasCode, messageOf, unknownInternals, warn, whenThereIsRoom } from './failures.ts';
 export {
   type Held,

@@ -2,9 +2,9 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { expect, test, vi } from 'vitest';
 import { KvError } from '../../api/index.ts';
 import { slow } from '../../io/testing/tiers.ts';
-import type { JobHandler } from '../../recipes/index.ts';
+import { type JobHandler, schedule } from '../../recipes/index.ts';
 import { clearJobs } from '../actions/clear.ts';
-import { Keys } from '../format/index.ts';
+import { Keys, scheduleKeys } from '../format/index.ts';
 import { down, HOUR_MS, withQueue } from '../testing/job-scene.ts';
 import { dueKeyOf } from './schedules.ts';
 
@@ -112,7 +112,7 @@ test('a clear of done jobs counts them all, also behind a job that ends meanwhil
         return await txn(...given);
       },
     };
-    expect(await clearJobs(store, new Keys('q'), ['done'], {})).toBe(1_100);
+    expect(await clearJobs(store, new Keys('q'), ['done'], {})).toMatchObject({ cleared: 1_100 });
     expect(await jobs.clear('done')).toBe(1);
   }));
 
@@ -181,4 +181,33 @@ test('a due key from before a change of its schedule adds no job', () =>
       work(({ id }) => seen.push(id)),
     );
     expect([seen, await clerk.get(stale)]).toEqual([[], null]);
+  }));
+
+test('both kinds of schedule store a pattern in the form that the previous release reads', () =>
+  withQueue(async ({ clerk, jobs }) => {
+    const [given, stored] = ['0/2 * * * * ?', '0-59/2 * * * * ?'];
+    expect(await jobs.schedule('s', { cron: given })).toMatchObject({ cron: stored });
+    const seconds: number[] = [];
+    const signal = AbortSignal.timeout(4_000);
+    await schedule(clerk, 's', given, ({ dueAt }) => seconds.push(dueAt.getSeconds() % 2), {
+      signal,
+    });
+    expect([seconds[0], await clerk.get(scheduleKeys('s').pattern)]).toEqual([
+      0,
+      JSON.stringify({ cron: stored, timezone: 'UTC' }),
+    ]);
+  }));
+
+test('both refuse an ambiguous pattern, unless they have it already', () =>
+  withQueue(async ({ clerk, jobs }) => {
+    const cron = '0 0 12 ? * 2';
+    const recipe = () => schedule(clerk, 's', cron, () => {}, { signal: AbortSignal.timeout(100) });
+    await expect(jobs.schedule('s', { cron })).rejects.toThrow('write "0 0 12 ? * MON"');
+    await expect(recipe()).rejects.toThrow('write "0 0 12 ? * MON"');
+    const { nextAt } = await jobs.schedule('s', { cron: '0 0 12 ? * TUE' });
+    const key = `${new Keys('q').schedules}s`;
+    await clerk.put(key, `${await clerk.get(key)}`.replace('TUE', '2'));
+    await clerk.put(scheduleKeys('s').pattern, JSON.stringify({ cron, timezone: 'UTC' }));
+    expect(await jobs.schedule('s', { cron })).toMatchObject({ cron, nextAt });
+    await expect(recipe()).resolves.toBeUndefined();
   }));

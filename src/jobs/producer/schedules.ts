@@ -1,7 +1,7 @@
 import { KvError } from '../../api/index.ts';
 import type { CallOptions, Clerk, Transaction } from '../../client/index.ts';
 import { noEffect } from '../../client/internal.ts';
-import { type DueTimes, everyFrom, parseCron } from '../../work/index.ts';
+import { type DueTimes, everyFrom, parseCron, readCron } from '../../work/index.ts';
 import { encode, type Keys, type StoredSchedule, scheduleOf, withField } from '../format/index.ts';
 import { type Access, callsOf } from '../records/access.ts';
 import { QUEUE_LIMITS, storedJson } from '../records/limits.ts';
@@ -100,12 +100,13 @@ export async function upsertSchedule(
   spec: ScheduleSpec,
 ): Promise<Schedule> {
   const what = `${keys.what}: schedule`;
-  const { cron, timezone, everyMs, catchUp, data, signal: _, timeoutMs: _ms, ...options } = spec;
+  const { cron: given, timezone, everyMs, catchUp, data, ...rest } = spec;
+  const { signal: _, timeoutMs: _ms, ...options } = rest;
   const refuse = (said: string): never => {
     throw new KvError('INVALID_ARGUMENT', `${what}: ${said}`);
   };
-  if ((cron === undefined) === (everyMs === undefined)) refuse('give either cron or everyMs');
-  if (cron === undefined && timezone !== undefined) refuse('timezone needs cron');
+  if ((given === undefined) === (everyMs === undefined)) refuse('give either cron or everyMs');
+  if (given === undefined && timezone !== undefined) refuse('timezone needs cron');
   checkTogether(what, { ...options, id });
   refuseIgnored(what, spec);
   if (catchUp === 'all' && options.deduplication !== undefined) {
@@ -113,13 +114,15 @@ export async function upsertSchedule(
     throw noEffect(what, said, 'to run all of them one at a time, give a group instead');
   }
   const json = storedJson(`${what}: data`, data);
+  const { cron, doubt } = given === undefined ? {} : readCron(given, timezone ?? 'UTC');
   const timing = { cron, timezone, everyMs };
   const nowMs = Date.now();
   const firstMs =
     timesOf(timing, nowMs).nextRun(new Date(nowMs))?.getTime() ??
-    refuse(`cron ${JSON.stringify(cron)} has no time in the future`);
+    refuse(`cron ${JSON.stringify(given)} has no time in the future`);
   return await clerk.atomically(async (tx) => {
     const old = await readSchedule(tx, keys, id);
+    if (doubt && old?.cron !== cron) throw doubt;
     // Each deployment may store a schedule again. That must neither skip nor postpone a job.
     const isSame = old?.cron === cron && old?.timezone === timezone && old?.everyMs === everyMs;
     const nextMs = old !== null && (isSame || old.nextMs <= nowMs) ? old.nextMs : firstMs;
