@@ -62,6 +62,7 @@ export {
 } from './rows.ts';
 export { isFarAhead, scheduleKeys } from './schedule.ts';
 export {
+  authorsOf,
   cancelledFromOf,
   countsOf,
   encode,
@@ -76,6 +77,8 @@ export {
   processOf,
   type QueueSettings,
   runsOf,
+  type SettingAuthor,
+  type SettingsChanges,
   STORED_NAMES_MAX,
   type StoredEnd,
   type StoredEntry,

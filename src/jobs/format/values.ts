@@ -103,6 +103,17 @@ export interface QueueSettings {
   readonly rate?: { readonly jobs: number; readonly perMs: number };
 }
 
+/** The options of a worker. Null removes a setting, and undefined leaves it. */
+export type SettingsChanges = {
+  readonly [Name in keyof QueueSettings]?: QueueSettings[Name] | null | undefined;
+};
+
+/** An operator, or a worker by the revision at which it has started. */
+export type SettingAuthor = 'operator' | number;
+
+/** The field `authors` of `control/settings`. It says who has last changed each setting. */
+type Authors = { readonly [Name in keyof QueueSettings]?: SettingAuthor };
+
 /** The value of `control/schedule/ID`. It has either `cron` or `everyMs`. */
 export interface StoredSchedule {
   /** The first due time that has no job yet. */
@@ -247,10 +258,12 @@ interface StoredWorker {
   readonly failureQueue?: string | undefined;
   /** It wakes jobs by its own clock, and later workers may rely on that. */
   readonly wakes?: true | undefined;
+  /** Its own options. Without this field, it may have any. */
+  readonly settings?: SettingsChanges;
 }
 
 type Mark =
-  | { readonly settings: QueueSettings }
+  | { readonly settings: QueueSettings; readonly authors: Authors }
   | Pick<StoredSchedule, 'nextMs'>
   | { readonly runs: readonly StoredRun[] }
   | StoredFanOut
@@ -317,14 +330,19 @@ export function settingsOf(keys: Keys, row: Row): QueueSettings {
 }
 
 /** @throws KvError as `decode`. */
+export function authorsOf(keys: Keys, row: Row): Authors {
+  return decode<{ authors?: Authors }>(keys, row, () => true).authors ?? {};
+}
+
+/** @throws KvError as `decode`. */
 export function processOf(keys: Keys, row: Row): string {
   return decode<{ holder: string }>(keys, row, ({ holder }) => typeof holder === 'string').holder;
 }
 
 /** @throws KvError as `decode`. */
 export function storedWorkerOf(keys: Keys, row: Row): StoredWorker {
-  const isValid = ({ graceMs = 0, names = [] }: StoredWorker): boolean =>
-    Number.isFinite(graceMs) && Array.isArray(names);
+  const isValid = ({ graceMs = 0, names = [], settings }: StoredWorker): boolean =>
+    Number.isFinite(graceMs) && Array.isArray(names) && settings !== null;
   return decode(keys, row, isValid);
 }
 

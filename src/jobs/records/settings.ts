@@ -1,11 +1,14 @@
 import { KvError, type LimitQueue } from '../../api/index.ts';
 import type { Condition, Entry, Step } from '../../client/index.ts';
 import {
+  authorsOf,
   encode,
   GIVEN_ID_KEEP,
   ifReadable,
   type Keys,
   type QueueSettings,
+  type SettingAuthor,
+  type SettingsChanges,
   type StoredJob,
   settingsOf,
 } from '../format/index.ts';
@@ -28,10 +31,7 @@ export const SETTING_NAMES = [
   'rate',
 ] as const;
 
-/** Null removes a setting, and undefined leaves it. */
-export type SettingsChanges = {
-  readonly [Name in keyof QueueSettings]?: QueueSettings[Name] | null | undefined;
-};
+export type SettingName = (typeof SETTING_NAMES)[number];
 
 /** A producer's choice. Undefined leaves an option to the queue. */
 export type Kept = Pick<StoredJob, 'keepMs' | 'keepHistory'>;
@@ -42,11 +42,11 @@ export async function readSettings(queue: Access): Promise<QueueSettings> {
   return (entry && ifReadable(() => settingsOf(queue.keys, entry))) ?? {};
 }
 
-/** Changes a queue's stored settings. Its running workers follow them. */
+/** An operator's change. Running workers follow it, and do not store their own options again. */
 export async function changeSettings(queue: Access, changes: SettingsChanges): Promise<void> {
   const { keys } = queue;
   for (let retries = 0; retries < RETRIES_MAX; retries++) {
-    const request = settingsWrite(keys, await queue.get(keys.settings), changes);
+    const request = settingsWrite(keys, await queue.get(keys.settings), changes, 'operator');
     if (request === null || (await queue.commit(request))) return;
   }
   throw new KvError('CONFLICT', `${keys.what}: its settings keep changing: try again`);
@@ -57,18 +57,26 @@ export function settingsWrite(
   keys: Keys,
   entry: Entry | null,
   changes: SettingsChanges,
+  author: SettingAuthor,
 ): { compares: Condition[]; success: Step[] } | null {
   const old = entry === null ? {} : settingsOf(keys, entry);
   const settings: Record<string, unknown> = { ...old };
-  for (const name of SETTING_NAMES) {
-    if (changes[name] === null) delete settings[name];
-    else if (changes[name] !== undefined) settings[name] = changes[name];
+  const authors = entry === null ? {} : { ...authorsOf(keys, entry) };
+  const changed = SETTING_NAMES.filter((name) => {
+    if (changes[name] === undefined) return false;
+    // An operator also makes a worker's change permanent.
+    if (author === 'operator' && typeof authors[name] === 'number') return true;
+    return JSON.stringify(changes[name]) !== JSON.stringify(old[name] ?? null);
+  });
+  if (changed.length === 0) return null;
+  for (const name of changed) {
+    settings[name] = changes[name] ?? undefined;
+    authors[name] = author;
   }
-  if (JSON.stringify(settings) === JSON.stringify(old)) return null;
   return {
     compares: [{ key: keys.settings, modRevision: entry?.modRevision ?? 0 }],
     success: [
-      { put: keys.settings, value: encode({ settings }) },
+      { put: keys.settings, value: encode({ settings, authors }) },
       movesOn(keys, [limitsOf(settings)]),
     ],
   };

@@ -90,12 +90,12 @@ test('work stores only the settings that it is given, and null removes one', () 
     expect(await stored()).toBeNull();
     const all = { failureQueue: 'f', globalConcurrency: 2, rate: { perMs: 9, jobs: 3 } };
     await visit(scene, all, { keepMs: 5_000, keepHistory: true });
-    expect(await stored()).toBe(
+    expect(await stored()).toContain(
       '{"v":1,"settings":{"keepMs":5000,"keepHistory":true,"failureQueue":"f",' +
-        '"globalConcurrency":2,"rate":{"jobs":3,"perMs":9}}}',
+        '"globalConcurrency":2,"rate":{"jobs":3,"perMs":9}},',
     );
     await visit(scene, { rate: null, globalConcurrency: 4 }, { keepMs: null, keepHistory: null });
-    expect(await stored()).toBe('{"v":1,"settings":{"failureQueue":"f","globalConcurrency":4}}');
+    expect(await stored()).toContain('"settings":{"failureQueue":"f","globalConcurrency":4},');
   }));
 
 /** Adds twelve jobs of a second each. `most` is the largest number that has run at a time. */
@@ -142,12 +142,16 @@ slow('a worker that has lost its lease keeps newer settings, and restores a dele
     const { clerk, work } = scene;
     work(() => {}, { globalConcurrency: 5 });
     await sleep(200);
-    await visit(scene, { globalConcurrency: 1 });
     const [worker] = (await clerk.range({ prefix: 'queue/q/control/worker/' })).entries;
+    const stopNewer = await sleep(
+      200,
+      work(() => {}, { globalConcurrency: 1 }),
+    );
     await clerk.leases.revoke(worker?.lease ?? 0n);
     await sleep(10_000);
-    expect(await scene.jobs.counts()).toMatchObject({ workers: 1 });
+    expect(await scene.jobs.counts()).toMatchObject({ workers: 2 });
     expect(await clerk.get(SETTINGS)).toContain('"globalConcurrency":1');
+    await stopNewer().then(() => sleep(500));
     await clerk.delete(SETTINGS).then(() => sleep(500));
     expect(await clerk.get(SETTINGS)).toContain('"globalConcurrency":5');
   }),

@@ -1,15 +1,19 @@
-import type { Condition } from '../../client/index.ts';
-import { untilChange, usagesOf } from '../../client/internal.ts';
+import type { Condition, Entry, WatchEvent } from '../../client/index.ts';
+import { eitherOf, untilChange, usagesOf } from '../../client/internal.ts';
+import { firstOf } from '../../lib/index.ts';
 import { withoutTimeout } from '../../work/index.ts';
-import { GIVEN_ID_KEEP, type QueueSettings, type StoredJob, settingsOf } from '../format/index.ts';
-import { QUEUE_LIMITS } from '../records/limits.ts';
 import {
-  chosenKeepMs,
-  keepsHistory,
+  GIVEN_ID_KEEP,
+  type Keys,
+  type QueueSettings,
   type SettingsChanges,
-  settingsWrite,
-} from '../records/settings.ts';
+  type StoredJob,
+  settingsOf,
+} from '../format/index.ts';
+import { QUEUE_LIMITS } from '../records/limits.ts';
+import { chosenKeepMs, keepsHistory, settingsWrite } from '../records/settings.ts';
 import { accessOf, type WorkerContext, write } from './context.ts';
+import { SettingAuthors } from './setting-authors.ts';
 
 /*
  * A worker watches its queue's settings. A watch can lag, so each take and each final failure also
@@ -23,8 +27,14 @@ const USAGE_PAUSE_MS = 1_000;
 /** The settings among the options of one call of `work`. */
 export interface OwnSettings {
   readonly changes: SettingsChanges;
-  /** A worker that has lost its lease must not undo the settings of a newer one. */
-  isStored: boolean;
+  readonly authors: SettingAuthors;
+  /** Null until they are stored. A worker with a new lease must not undo those of a newer one. */
+  startRevision: number | null;
+}
+
+/** For one call of `work`, whose options make these changes. */
+export function ownSettings(keys: Keys, changes: SettingsChanges): OwnSettings {
+  return { changes, authors: new SettingAuthors(keys, changes), startRevision: null };
 }
 
 interface Listener {
@@ -41,8 +51,7 @@ export class WorkerSettings {
   readonly #context: Context;
   readonly #own: OwnSettings;
   readonly #listener: Listener;
-  /** That of the key; 0 while it is missing. */
-  #modRevision = 0;
+  #entry: Entry | null = null;
   #readRevision = 0;
   /** Null until a job needs the default for given ids. */
   #usage: { readonly atMs: number; readonly hasRoom: Promise<boolean> } | null = null;
@@ -55,7 +64,7 @@ export class WorkerSettings {
 
   /** Holds while the store has `present`. */
   get unchanged(): Condition & { readonly modRevision: number } {
-    return { key: this.#context.keys.settings, modRevision: this.#modRevision };
+    return { key: this.#context.keys.settings, modRevision: this.#entry?.modRevision ?? 0 };
   }
 
   /** Also stores the worker's own settings: at its start, and after the key was deleted. */
@@ -64,17 +73,19 @@ export class WorkerSettings {
     for (;;) {
       const { entries, revision } = await accessOf(this.#context).range(keys.settings);
       const [entry = null] = entries;
-      const mustStore = entry === null || !this.#own.isStored;
-      const request = mustStore ? settingsWrite(keys, entry, this.#own.changes) : null;
-      const isStored = request === null || (await write(this.#context, request)).succeeded;
-      this.#own.isStored ||= isStored;
+      const own = this.#own;
+      const mustStore = entry === null || own.startRevision === null;
+      const author = own.startRevision ?? revision;
+      const request = mustStore ? settingsWrite(keys, entry, own.changes, author) : null;
+      if (request === null || (await write(this.#context, request)).succeeded)
+        own.startRevision ??= author;
       if (request !== null) continue;
       if (revision <= this.#readRevision) return;
       this.#readRevision = revision;
-      const modRevision = entry?.modRevision ?? 0;
-      if (modRevision === this.#modRevision) return;
+      if (entry?.modRevision === this.#entry?.modRevision) return;
       this.present = entry === null ? {} : settingsOf(keys, entry);
-      this.#modRevision = modRevision;
+      this.#entry = entry;
+      own.authors.noteSettings(entry);
       return this.#listener.onChange();
     }
   }
@@ -82,10 +93,40 @@ export class WorkerSettings {
   async follow(): Promise<never> {
     const { clerk, keys, signal } = this.#context;
     for (;;) {
-      const after = this.#readRevision;
-      await untilChange(clerk, { span: keys.settings, after, signal }, () => true);
+      const round = new AbortController();
+      const either = eitherOf(signal, round.signal);
+      const watched = { span: keys.settings, after: this.#readRevision, signal: either.signal };
+      const ends = [untilChange(clerk, watched, () => true)];
+      if (this.#own.authors.disputed.length > 0) ends.push(this.#reclaim(either.signal));
+      try {
+        await firstOf(ends);
+      } finally {
+        round.abort();
+        either.release();
+      }
       await this.refresh();
     }
+  }
+
+  /** Stores the options that may return, or waits for a worker's end or start that can allow it. */
+  async #reclaim(signal: AbortSignal): Promise<void> {
+    const { clerk, keys } = this.#context;
+    const { authors, startRevision } = this.#own;
+    const span = { prefix: keys.workers };
+    const queue = accessOf(this.#context, signal);
+    const { revision: after } = await queue.range(keys.settings);
+    const workers = await Array.fromAsync(queue.scan(keys.workers));
+    const { changes, awaited } = authors.plan(workers, startRevision ?? 0);
+    // The write needs the version of the key for which the plan was made.
+    const request = settingsWrite(keys, this.#entry, changes, startRevision ?? 0);
+    if (request !== null) {
+      // A worker that starts meanwhile may ask for the stored value.
+      request.compares.push({ key: span, is: 'less', modRevision: after + 1 });
+      return void (await write(this.#context, request));
+    }
+    const matters = (event: WatchEvent): boolean =>
+      event.type === 'put' ? authors.noteWorker(event.entry) : awaited.includes(event.key);
+    await untilChange(clerk, { span, after, signal }, (events) => events.some(matters));
   }
 
   /** The read of the usage shares the take's message, so that no completion waits for it. */

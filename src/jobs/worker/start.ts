@@ -11,13 +11,13 @@ import {
   whenThereIsRoom,
   withoutTimeout,
 } from '../../work/index.ts';
-import { type Keys, workerNameOf } from '../format/index.ts';
+import { type Keys, type SettingsChanges, workerNameOf } from '../format/index.ts';
 import { openQueue } from '../migration/index.ts';
 import { nameOfQueue } from '../records/queue-object.ts';
-import type { SettingsChanges } from '../records/settings.ts';
 import type { JobHandler, JobHandlers, QueueWorker, WorkOptions } from '../run/context.ts';
 import { checkWorkOptions, refuseMisplaced } from '../run/ignored-options.ts';
 import { HANDLERS, RATE_RULES, WORK_RULES } from '../run/rules.ts';
+import { ownSettings } from '../run/worker-settings.ts';
 import { warnIfUnreachable } from './outage-warning.ts';
 import { Worker, type WorkerSetup } from './worker.ts';
 
@@ -66,7 +66,7 @@ export function startWorker(
       globalConcurrency,
       rate: rate && { jobs: rate.jobs, perMs: rate.perMs },
     };
-    const own = { changes, isStored: false };
+    const own = ownSettings(context.keys, changes);
     await work({ ...context, handler, own, ...(names && { names }), options }, handle);
   };
   return Object.defineProperty(run(), 'concurrency', {

@@ -13,6 +13,7 @@ import { openQueue } from '../migration/index.ts';
 import { waitAtMost } from '../records/changes.ts';
 import { isEarly } from '../records/due-times.ts';
 import { QUEUE_LIMITS } from '../records/limits.ts';
+import { readSettings } from '../records/settings.ts';
 import { movesOn, SHARED_JOBS_MAX } from '../records/writes.ts';
 import { IN_THE_WAY_MS, WorkerRoom } from '../room/worker-room.ts';
 import { accessOf, type WorkerContext, write } from '../run/context.ts';
@@ -222,17 +223,22 @@ export class Worker {
     const { graceMs = QUEUE_LIMITS.graceMs } = context.options;
     key.lost.throwIfAborted();
     // A wrong failureQueue must not be stored, because it would stop the other workers too.
-    const given = this.#own.isStored ? null : this.#own.changes.failureQueue;
-    if (given) await checkFailureQueue(context, given);
-    await this.#settings.refresh();
-    this.#useSettings();
-    const { failureQueue } = this.#settings.present;
-    if (failureQueue && failureQueue !== given) await checkFailureQueue(context, failureQueue);
+    const { changes: settings, startRevision } = this.#own;
+    const given = startRevision === null ? settings.failureQueue : undefined;
+    const { failureQueue } =
+      given === undefined
+        ? await readSettings(accessOf(context))
+        : { failureQueue: given ?? undefined };
+    if (failureQueue) await checkFailureQueue(context, failureQueue);
 
     const names = listedNames(context);
-    const value = encode({ holder: processName(), graceMs, names, failureQueue, wakes: true });
+    const holder = processName();
+    const value = encode({ holder, graceMs, names, failureQueue, settings, wakes: true });
     const success = [{ put: key.key, value, lease: key.lease.id }];
     await key.put(() => write(context, { success }), withoutTimeout(signal));
+    // Other workers would undo a setting for which no worker's key asks, so the key comes first.
+    await this.#settings.refresh();
+    this.#useSettings();
     this.#spawn(this.#maintain());
     this.#spawn(wakeKnownNames(context));
     this.#spawn(this.#lost.followCancels(key.token, (task) => this.#spawn(task)));

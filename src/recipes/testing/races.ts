@@ -5,7 +5,7 @@ import type { Clerk } from '../../client/index.ts';
 import { Keys, type Located, locate, workerNameOf } from '../../jobs/format/index.ts';
 import { giveBack, movesOn, resultsOf } from '../../jobs/records/writes.ts';
 import type { WorkerContext } from '../../jobs/run/context.ts';
-import { WorkerSettings } from '../../jobs/run/worker-settings.ts';
+import { ownSettings, WorkerSettings } from '../../jobs/run/worker-settings.ts';
 import { Members } from '../../server/testing/members.ts';
 import { contextOf } from '../../work/context.ts';
 import { queue } from '../index.ts';
@@ -53,7 +53,7 @@ export async function queueScene(clerk: Clerk) {
   const context: WorkerContext = {
     ...base,
     handler() {},
-    settings: new WorkerSettings(base, { changes: {}, isStored: true }, listener),
+    settings: new WorkerSettings(base, ownSettings(keys, {}), listener),
     options,
     lease,
     worker: workerNameOf(lease),

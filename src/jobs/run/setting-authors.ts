@@ -1,0 +1,101 @@
+import type { Entry } from '../../client/index.ts';
+import {
+  authorsOf,
+  ifReadable,
+  type Keys,
+  type SettingAuthor,
+  type SettingsChanges,
+  settingsOf,
+  storedWorkerOf,
+} from '../format/index.ts';
+import { SETTING_NAMES, type SettingName } from '../records/settings.ts';
+
+/*
+ * Decides, without I/O, when a worker stores one of its options again. It does so if the stored
+ * value comes from a worker that started earlier, or if no living worker asks for that value. So a
+ * withdrawn canary leaves nothing behind, and the newest worker of a deployment wins.
+ *
+ * An operator's change stays. So does a value without an author, unless a worker that may have
+ * stored it starts afterwards: a worker of the previous release names neither authors nor options.
+ */
+
+interface Stored {
+  readonly json: string;
+  /** The revision at which this worker first saw the value. */
+  readonly revision: number;
+  author: SettingAuthor | undefined;
+}
+
+function jsonOf(value: unknown): string {
+  return JSON.stringify(value ?? null);
+}
+
+/** The knowledge of one call of `work`. It outlasts the worker's lease. */
+export class SettingAuthors {
+  readonly #keys: Keys;
+  readonly #own: SettingsChanges;
+  readonly #stored = new Map<SettingName, Stored>();
+
+  constructor(keys: Keys, own: SettingsChanges) {
+    this.#keys = keys;
+    this.#own = own;
+  }
+
+  /** Call it for each new version of the settings' key. */
+  noteSettings(entry: Entry | null): void {
+    if (entry === null) return this.#stored.clear();
+    const [settings, authors] = [settingsOf(this.#keys, entry), authorsOf(this.#keys, entry)];
+    for (const name of SETTING_NAMES) {
+      const [json, known] = [jsonOf(settings[name]), this.#stored.get(name)];
+      if (known?.json === json) known.author = authors[name] ?? known.author;
+      else this.#stored.set(name, { json, revision: entry.modRevision, author: authors[name] });
+    }
+  }
+
+  /** The settings whose stored values replace this worker's options, and may yield to them. */
+  get disputed(): SettingName[] {
+    return SETTING_NAMES.filter((name) => {
+      const [own, stored] = [this.#own[name], this.#stored.get(name)];
+      if (own === undefined || stored === undefined) return false;
+      return stored.author !== 'operator' && stored.json !== jsonOf(own);
+    });
+  }
+
+  /** Call it with the key of a worker. True if that worker explains a value without an author. */
+  noteWorker(worker: Entry): boolean {
+    let isAuthor = false;
+    for (const [name, stored] of this.#stored) {
+      if (stored.author !== undefined || !this.disputed.includes(name)) continue;
+      if (worker.modRevision < stored.revision || !this.#mayAskFor(worker, name)) continue;
+      stored.author = stored.revision;
+      isAuthor = true;
+    }
+    return isAuthor;
+  }
+
+  /**
+   * `changes` has the options to store now. Each of the others waits for the end of a worker in
+   * `awaited`. `startRevision` is that of this worker.
+   */
+  plan(
+    workers: readonly Entry[],
+    startRevision: number,
+  ): { changes: SettingsChanges; awaited: string[] } {
+    for (const worker of workers) this.noteWorker(worker);
+    const [changes, awaited]: [Record<string, unknown>, string[]] = [{}, []];
+    for (const name of this.disputed) {
+      const author = this.#stored.get(name)?.author;
+      if (typeof author !== 'number') continue;
+      const rival = workers.find((worker) => this.#mayAskFor(worker, name));
+      if (rival === undefined || author < startRevision) changes[name] = this.#own[name];
+      else awaited.push(rival.key);
+    }
+    return { changes, awaited };
+  }
+
+  #mayAskFor(worker: Entry, name: SettingName): boolean {
+    const asked = ifReadable(() => storedWorkerOf(this.#keys, worker))?.settings;
+    if (asked === undefined) return true;
+    return asked[name] !== undefined && jsonOf(asked[name]) === this.#stored.get(name)?.json;
+  }
+}
