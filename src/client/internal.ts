@@ -60,5 +60,5 @@ export {
   type SharedAttempt,
 } from './shared-attempt.ts';
 export { takeWhenReady } from './take-when-ready.ts';
-export { lazyInstruments } from './telemetry.ts';
+export { lazyInstruments, withoutRootSpans } from './telemetry.ts';
 export { watchWrites } from './write-watch.ts';

@@ -1,3 +1,4 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
 import {
   type Counter,
   createNoopMeter,
@@ -54,23 +55,36 @@ function instrumentsOf(meter: Meter): Instruments {
   };
 }
 
+const needsParent = new AsyncLocalStorage<true>();
+
+/**
+ * The requests of this work get spans only below another span. They serve a larger operation, and
+ * a trace for each would hide that of the operation. The metrics still count them.
+ */
+export function withoutRootSpans<T>(work: () => T): T {
+  return needsParent.getStore() ? work() : needsParent.run(true, work);
+}
+
 /** Records a request that has just begun, and returns the same promise. */
 export function measured<T>(what: string, request: Promise<T>): Promise<T> {
   const attributes = { 'db.system.name': NAME, 'db.operation.name': what };
-  const span = trace.getTracer(NAME).startSpan(what, { kind: SpanKind.CLIENT, attributes });
+  const span =
+    needsParent.getStore() && trace.getActiveSpan() === undefined
+      ? null
+      : trace.getTracer(NAME).startSpan(what, { kind: SpanKind.CLIENT, attributes });
   const meters = instruments();
-  if (meters === null && !span.isRecording()) return request;
+  if (meters === null && !span?.isRecording()) return request;
   const startMs = performance.now();
   const end = (failure: Readonly<Record<string, string>>): void => {
     const all = { ...attributes, ...failure };
-    span.setAttributes(failure).end();
+    span?.setAttributes(failure).end();
     meters?.calls.add(1, all);
     meters?.duration.record((performance.now() - startMs) / 1000, all);
   };
   request.then(
     () => end({}),
     (error: unknown) => {
-      span.setStatus({ code: SpanStatusCode.ERROR });
+      span?.setStatus({ code: SpanStatusCode.ERROR });
       if (error instanceof KvError)
         end({ 'error.type': error.code, 'quorate.outcome': error.outcome });
       else end({ 'error.type': '_OTHER' });

@@ -1,5 +1,6 @@
 import { KvError } from '../../api/index.ts';
 import type { Clerk } from '../../client/index.ts';
+import { withoutRootSpans } from '../../client/internal.ts';
 import type { Keys } from '../format/index.ts';
 import { type FollowJobOptions, followStatus } from './follow-job.ts';
 import { type WatchJobsOptions, watchStatuses } from './watch-jobs.ts';
@@ -15,10 +16,18 @@ interface Methods {
 /** The part of a queue object that `methodsOf` finds. */
 export function followMethods(clerk: Clerk, keys: Keys): object {
   const methods: Methods = {
-    followJob: (id, options) => followStatus(clerk, keys, id, options),
-    watchJobs: (options) => watchStatuses(clerk, keys, options),
+    followJob: (id, options) => joiningTrace(followStatus(clerk, keys, id, options)),
+    watchJobs: (options) =>
+      withoutRootSpans(() => watchStatuses(clerk, keys, options)).then(joiningTrace),
   };
   return { [FOLLOW]: methods };
+}
+
+/** A generator makes its requests in the context of each call of `next`. */
+function joiningTrace<T extends AsyncIterator<unknown>>(changes: T): T {
+  const next = changes.next.bind(changes);
+  changes.next = () => withoutRootSpans(next);
+  return changes;
 }
 
 /** @throws KvError INVALID_ARGUMENT unless `jobs` is a queue object. */

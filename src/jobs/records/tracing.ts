@@ -9,6 +9,7 @@ import {
   SpanStatusCode,
   trace,
 } from '@opentelemetry/api';
+import { withoutRootSpans } from '../../client/internal.ts';
 import type { Keys, StoredJob } from '../format/index.ts';
 
 /* Spans for an application that has registered OpenTelemetry. Data and messages never appear. */
@@ -25,6 +26,23 @@ export interface Observed {
   readonly count: number;
   readonly isFirstCall: boolean;
   readonly isFailure: (error: unknown) => boolean;
+}
+
+/** The same methods, whose requests join their caller's trace and begin none. */
+export function joiningTraces<T extends object>(methods: T): T {
+  const joining = { ...methods };
+  for (const name in joining) {
+    const method = joining[name];
+    if (typeof method !== 'function') continue;
+    const call = (...given: unknown[]): unknown => withoutRootSpans(() => method(...given));
+    joining[name] = call as typeof method;
+  }
+  return joining;
+}
+
+/** A worker outlives the span in which it was started, so its requests must not join that. */
+export function outsideTrace<T>(work: () => T): T {
+  return context.with(trace.deleteSpan(context.active()), work);
 }
 
 /** `add` gets the text by which the job's runs link to this span. */
