@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import type { Done, RetryPreview } from '../src/dashboard/protocol.ts';
+import type { Calls, Done, RetryPreview } from '../src/dashboard/protocol.ts';
 import { call } from './api.ts';
 import type { Change, Preview } from './change.tsx';
 import { type QueuePlace, readJob, Text } from './queue-parts.tsx';
@@ -13,38 +13,58 @@ export const BULK_MS_MAX = 3_600_000;
 interface Choice {
   readonly step: string | null;
   readonly isForced: boolean;
+  readonly ignoreFailureQueue: boolean;
+}
+
+interface Plans {
+  readonly strict: RetryPreview;
+  /** The plan with `ignoreFailureQueue`. */
+  readonly lenient: RetryPreview;
+}
+
+async function readPlans(request: Parameters<Calls['PlanRetry']>[0]): Promise<Plans> {
+  const strict = await call('PlanRetry', request);
+  if (strict.cleanUp === 0) return { strict, lenient: strict };
+  return { strict, lenient: await call('PlanRetry', { ...request, ignoreFailureQueue: true }) };
 }
 
 export async function retryOne(place: QueuePlace, id: string): Promise<Change> {
   const { key, name } = place;
   const { stamp } = await readJob(place, id);
-  const plan = await call('PlanRetry', { key, name, id, filter: null });
-  return retryChange('Retry a job', plan, {
+  const plans = await readPlans({ key, name, id, filter: null });
+  return retryChange('Retry a job', plans, {
     subject: (
       <>
         the job <Text of={id} /> of the queue <Text of={name} />
       </>
     ),
-    apply: ({ step, isForced }) =>
-      call('ChangeJob', { type: isForced ? 'forceRetry' : 'retry', key, name, id, stamp, step }),
+    apply: ({ isForced, ...choice }) =>
+      call('ChangeJob', {
+        type: isForced ? 'forceRetry' : 'retry',
+        key,
+        name,
+        id,
+        stamp,
+        ...choice,
+      }),
   });
 }
 
 export async function retryAll(place: QueuePlace): Promise<Change> {
   const [{ key, name }, filter] = [place, place.filter || null];
-  const plan = await call('PlanRetry', { key, name, filter });
-  return retryChange(filter === null ? 'Retry all' : 'Retry these', plan, {
+  const plans = await readPlans({ key, name, filter });
+  return retryChange(filter === null ? 'Retry all' : 'Retry these', plans, {
     subject: (
       <>
         the failed jobs of the queue <Text of={name} />
         {filter !== null && ' that have the chosen error'}
       </>
     ),
-    apply({ step, isForced }) {
+    apply({ isForced, ...choice }) {
       const type = isForced ? 'forceRetryAll' : 'retryAll';
       return call(
         'ChangeQueue',
-        { type, key, name, revision: plan.revision, step, filter },
+        { type, key, name, revision: plans.strict.revision, filter, ...choice },
         BULK_MS_MAX,
       );
     },
@@ -53,18 +73,23 @@ export async function retryAll(place: QueuePlace): Promise<Change> {
 
 function retryChange(
   title: string,
-  plan: RetryPreview,
+  { strict, lenient }: Plans,
   { subject, apply }: { subject: VNode; apply: (choice: Choice) => Promise<Done> },
 ): Change {
   // A forced retry of all outdated jobs would run old data after new data.
   const hasChoices =
-    plan.steps.length > 0 ||
-    plan.parent + plan.cleanUp > 0 ||
-    (plan.jobs === 1 && plan.outdated > 0);
+    strict.steps.length > 0 ||
+    strict.parent + strict.cleanUp > 0 ||
+    (strict.jobs === 1 && strict.outdated > 0);
   const preview = (field: (name: string) => string): Preview => {
     const chosen = hasChoices ? field('resume') : 'safe';
-    const step = plan.steps.find((_, at) => chosen === `${at}`);
-    const choice = { step: step?.name ?? null, isForced: chosen === 'force' };
+    const ignoreFailureQueue = strict.cleanUp > 0 && field('ignoreFailureQueue') === 'on';
+    const isForced = chosen === 'force';
+    const plan = ignoreFailureQueue || isForced ? lenient : strict;
+    const name = lenient.steps.find((_, at) => chosen === `${at}`)?.name ?? null;
+    const step =
+      name === null ? undefined : (plan.steps.find((each) => each.name === name) ?? { jobs: 0 });
+    const choice = { step: name, isForced, ignoreFailureQueue };
     const left = choice.isForced ? [] : leftBy(plan, step);
     const retried = left.reduce((rest, [jobs]) => rest - jobs, plan.jobs);
     const shown = (
@@ -86,10 +111,10 @@ function retryChange(
             This includes {jobCount(plan.parent)} whose parent may have gone on without the result.
           </p>
         )}
-        {choice.isForced && plan.cleanUp > 0 && (
+        {(isForced || ignoreFailureQueue) && strict.cleanUp > 0 && (
           <p class="alert warning">
-            This includes {jobCount(plan.cleanUp)} whose job in the failure queue may have undone
-            the work, such as by a refund. If that job is unfinished, it is removed.
+            In {jobCount(strict.cleanUp)}, the job in the failure queue may have undone the work,
+            such as by a refund. If that job is unfinished, it is removed.
           </p>
         )}
         {(choice.isForced || step) && <Risk step={choice.step} />}
@@ -97,14 +122,14 @@ function retryChange(
     );
     return { shown, apply: retried === 0 && plan.isWhole ? null : () => apply(choice) };
   };
-  const fields = hasChoices && { fields: <Choices plan={plan} /> };
+  const fields = hasChoices && { fields: <Choices plan={lenient} cleanUp={strict.cleanUp} /> };
   return { title, preview, refusal: 'Leave it', ...fields };
 }
 
 /** The jobs that a retry without force leaves, by reason. */
 function leftBy(
   { jobs, outdated, parent, cleanUp, inDoubt }: RetryPreview,
-  step: RetryPreview['steps'][number] | undefined,
+  step: { readonly jobs: number } | undefined,
 ): [jobs: number, reason: string][] {
   const all: [number, string][] = [
     [outdated, 'a newer job with the same deduplication key has followed'],
@@ -126,7 +151,7 @@ function Risk({ step }: { step: string | null }): VNode {
   );
 }
 
-function Choices({ plan }: { plan: RetryPreview }): VNode {
+function Choices({ plan, cleanUp }: { plan: RetryPreview; cleanUp: number }): VNode {
   const isOne = plan.jobs === 1;
   return (
     <fieldset class="stack options">
@@ -160,6 +185,15 @@ function Choices({ plan }: { plan: RetryPreview }): VNode {
         <input type="radio" name="resume" value="force" />
         <span>Force: from every step that may have ended the job</span>
       </label>
+      {cleanUp > 0 && (
+        <label>
+          <input type="checkbox" name="ignoreFailureQueue" />
+          <span>
+            Ignore the failure queue, because its jobs undo nothing{' '}
+            {!isOne && <small>({jobCount(cleanUp)})</small>}
+          </span>
+        </label>
+      )}
     </fieldset>
   );
 }

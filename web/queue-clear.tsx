@@ -28,11 +28,20 @@ export function clearQueue(
           </span>
         </label>
       ))}
+      <label>
+        <input type="checkbox" name="begun" />
+        <span>Also begun workflows and their children</span>
+      </label>
     </fieldset>
   );
-  const preview = (field: (name: string) => string): Preview => {
+  const preview = async (field: (name: string) => string): Promise<Preview> => {
     const states = CLEARED.filter((state) => field(state) === 'on');
     if (states.length === 0) throw new Error('choose at least one state');
+    const chosen = Object.fromEntries(states.map((state) => [state, true]));
+    const page = { key, name, state: 'running', after: null, hasValues: false } as const;
+    const { begun: found } = await call('Jobs', { ...chosen, ...page });
+    const begun = field('begun') === 'on';
+    const some = `${found.isWhole ? '' : 'at least '}${jobCount(found.jobs)}`;
     const jobs = states.reduce((sum, state) => sum + queue[state], 0);
     const shown = (
       <>
@@ -42,10 +51,11 @@ export function clearQueue(
           {jobCount(jobs)}. Running jobs, schedules and children in other queues stay.{' '}
           {LATER_JOBS_STAY}
         </p>
-        {states.includes('delayed') && (
-          <p class="alert warning">
-            This includes begun workflows that sleep, or wait for an event or a child. Their effects
-            so far stay.
+        {(found.jobs > 0 || !found.isWhole) && (
+          <p class={begun ? 'alert warning' : undefined}>
+            {begun
+              ? `This includes begun workflows, with ${some}. They neither finish nor undo their work.`
+              : `Begun workflows stay, so ${some} of those will be left.`}
           </p>
         )}
         {states.includes('done') && (
@@ -55,11 +65,10 @@ export function clearQueue(
         )}
       </>
     );
-    const chosen = Object.fromEntries(states.map((state) => [state, true]));
     return {
       shown,
       apply: () =>
-        call('ChangeQueue', { ...chosen, type: 'clear', key, name, revision }, BULK_MS_MAX),
+        call('ChangeQueue', { ...chosen, type: 'clear', key, name, revision, begun }, BULK_MS_MAX),
     };
   };
   return { title: 'Clear the queue', fields, preview, refusal: 'Leave it' };

@@ -26,20 +26,28 @@ export interface Calls {
   Undo(request: UndoWish & { revision: number; plannedRevision: number }): Done;
   /** `key` is the namespace of the queues. `isDeep` adds the namespaces that begin with it. */
   Queues(request: { key: Base64; isDeep?: boolean }): Queues;
-  Jobs(request: {
-    key: Base64;
-    name: string;
-    state: 'ready' | 'waiting' | 'delayed' | 'running' | 'failed' | 'done' | 'cancelled';
-    after: string | null;
-    hasValues: boolean;
-    /** For failed and done jobs. */
-    isNewestFirst?: boolean;
-    filter?: ErrorFilter;
-  }): Jobs;
+  Jobs(
+    request: {
+      key: Base64;
+      name: string;
+      state: 'ready' | 'waiting' | 'delayed' | 'running' | 'failed' | 'done' | 'cancelled';
+      after: string | null;
+      hasValues: boolean;
+      /** For failed and done jobs. */
+      isNewestFirst?: boolean;
+      filter?: ErrorFilter;
+    } & ClearedStates,
+  ): Jobs;
   Job(request: { key: Base64; name: string; id: string }): { readonly job: JobDetail | null };
   /** `isByStatus` also divides the errors by status codes other than those of HTTP. */
   Failures(request: { key: Base64; name: string; isByStatus?: boolean }): Failures;
-  PlanRetry(request: { key: Base64; name: string; filter: ErrorFilter; id?: string }): RetryPreview;
+  PlanRetry(request: {
+    key: Base64;
+    name: string;
+    filter: ErrorFilter;
+    id?: string;
+    ignoreFailureQueue?: boolean;
+  }): RetryPreview;
   ChangeJob(request: {
     type: 'retry' | 'forceRetry' | 'discard' | 'cancel' | 'promote' | 'send';
     key: Base64;
@@ -49,6 +57,7 @@ export interface Calls {
     stamp: string;
     /** The `from` of a retry. */
     step?: string | null;
+    ignoreFailureQueue?: boolean;
     /** The sleep or pause that `promote` ends. Without one, it ends none. */
     sleep?: string | null;
     /** For `cancel`. */
@@ -65,7 +74,10 @@ export interface Calls {
       /** The revision of the preview. Jobs that have arrived or changed since then stay. */
       revision: number;
       step?: string | null;
+      ignoreFailureQueue?: boolean;
       filter?: ErrorFilter;
+      /** For `clear`. */
+      begun?: boolean;
     } & ClearedStates,
   ): Done;
   MoveLeader(request: { member: string; term: number }): Done;
@@ -210,6 +222,8 @@ export interface JobLink {
 }
 
 export interface Jobs extends Rows<JobRow> {
+  /** The begun workflows in the request's `ClearedStates`. Unless it is whole, there may be more. */
+  readonly begun: { readonly jobs: number; readonly isWhole: boolean };
   readonly queue: QueueRow;
   /** The counts of `queue` were read after it. */
   readonly revision: number;

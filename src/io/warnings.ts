@@ -9,6 +9,10 @@ export const WARNINGS = {
       'JSON. The map keeps the last valid value.',
     advice: 'Correct the value, or listen to the event `invalid`.',
   },
+  QUORATE_JOBS_LEFT: {
+    cause: '`clear` has left workflows that have begun. The message gives their number.',
+    advice: 'Give `begun: true` to remove them too, or `onLeft` to get the number yourself.',
+  },
   QUORATE_MIXED_VERSIONS: {
     cause:
       'Your process has loaded two versions of the client. Neither version knows which locks ' +

@@ -26,6 +26,7 @@ export {
   type ClearedState,
   type ClearOptions,
   clearJobs,
+  countBegun,
   discardAllJobs,
 } from './actions/clear.ts';
 export { explainLeft } from './actions/retry-plan.ts';

@@ -13,7 +13,7 @@ import {
   setPaused,
 } from './actions/actions.ts';
 import { type CancelOptions, cancelWithChildren } from './actions/children.ts';
-import { type ClearedState, type ClearOptions, clearJobs } from './actions/clear.ts';
+import { type ClearedState, type ClearOptions, clearJobs, reportLeft } from './actions/clear.ts';
 import {
   type CountsOptions,
   countJobs,
@@ -53,7 +53,7 @@ import { sharedProducer } from './producer/shared-producer.ts';
 import { keysIn } from './producer/tx-adds.ts';
 import { Access, type JobState, limited } from './records/access.ts';
 import { queueAddress } from './records/queue-object.ts';
-import { traceAdd } from './records/tracing.ts';
+import { joiningTraces, outsideTrace, traceAdd } from './records/tracing.ts';
 import type { JobHandler, JobHandlers, QueueWorker, WorkOptions } from './run/context.ts';
 import { refuseMisplaced } from './run/ignored-options.ts';
 import {
@@ -220,7 +220,8 @@ export interface Queue<Data = unknown, Result = unknown, D extends ValueAs = 'te
    * Gives a failed job and its failed steps new attempts, ahead of younger jobs. False if no such
    * job has failed. See docs/reference/JOBS.md#retry.
    * @throws KvError INVALID_ARGUMENT without `from` or `force`, if the handler may have acted on a
-   *   step's failure; without `force`, if its job in the `failureQueue` has begun or ended.
+   *   step's failure; without `ignoreFailureQueue` or `force`, if its job in the `failureQueue`
+   *   has begun or ended.
    * @example
    * await jobs.retry('order-7', { from: 'ship' });
    */
@@ -229,7 +230,8 @@ export interface Queue<Data = unknown, Result = unknown, D extends ValueAs = 'te
   retryAll(options?: RetryOptions): Promise<number>;
   /**
    * Removes the jobs in these states, and returns their number. It works like `cancel` or
-   * `discard`, so `delayed` includes sleeping workflows. Jobs that enter a state meanwhile stay.
+   * `discard`. Begun workflows stay, unless you give `begun`. Jobs that enter a state meanwhile
+   * always stay.
    * @example
    * await jobs.clear('failed', { olderThanMs: 86_400_000 });
    */
@@ -276,7 +278,7 @@ export function queue(owner: Clerk, name: string, options: QueueOptions = {}): Q
   const defaults = { keepMs: keepMs ?? undefined, keepHistory: keepHistory ?? undefined };
   const withProducer = sharedProducer(context, name);
   const source = new AddSource();
-  const untyped: Queue = {
+  const untyped: Queue = joiningTraces<Queue>({
     async add(data, given = {}, ...rest: unknown[]) {
       // `forEach` and `map` pass an array as the third argument.
       if (rest[0] != null && !Array.isArray(rest[0])) {
@@ -304,7 +306,8 @@ export function queue(owner: Clerk, name: string, options: QueueOptions = {}): Q
     work(handlers, given = {}) {
       const { what, root } = keys;
       const own = { ...context, keys, kept: { keepMs, keepHistory } };
-      return runOutside(() => startWorker(own, { ...untyped, what, root }, handlers, given));
+      const watched: Queue & Pick<Keys, 'what' | 'root'> = { ...untyped, what, root };
+      return runOutside(() => outsideTrace(() => startWorker(own, watched, handlers, given)));
     },
     async schedule(id, entry) {
       const spec = specOf(entry);
@@ -328,7 +331,7 @@ export function queue(owner: Clerk, name: string, options: QueueOptions = {}): Q
     ...bulkMethods(clerk, keys),
     ...followMethods(clerk, keys),
     ...queueAddress(clerk, name),
-  };
+  });
   return untyped;
 }
 
@@ -447,7 +450,9 @@ function bulkMethods(clerk: Clerk, keys: Keys): Pick<Queue, BulkMethod> {
     async clear(state, given = {}) {
       check(`${keys.what}: clear: state`, state, CLEARED_STATE);
       checkOptions(`${keys.what}: clear`, given, CLEAR_RULES);
-      return await clearJobs(store, keys, [state].flat(), given);
+      const { cleared, left } = await clearJobs(store, keys, [state].flat(), given);
+      await reportLeft(keys, left, given);
+      return cleared;
     },
     async schedules(given = {}) {
       checkOptions(`${keys.what}: schedules`, given, PAGE_RULES);

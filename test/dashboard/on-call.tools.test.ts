@@ -7,6 +7,7 @@ import { requireTools } from '../../src/io/testing/tools.ts';
 import {
   beginImport,
   failEdits,
+  failWithAlert,
   hangFirstJob,
   missSchedule,
   shipOrder,
@@ -452,6 +453,34 @@ test('how far is the import? A parent counts its children, and can cancel them',
   await visitor.dialog.getByLabel('Also cancel').check();
   await visitor.press('Preview');
   await visitor.apply('The job is cancelled. 30 children are cancelled.');
+});
+
+test('does Clear drop a paid order? Only if its box is checked', async () => {
+  const parcels = queue(shop, 'parcels');
+  await parcels.add(null);
+  await workUntil(parcels, (_, { waitFor }) => waitFor('packed'), { delayed: 1, running: 0 });
+  await parcels.add(null, { delayMs: HOUR_MS });
+  await open({ name: 'parcels', state: 'delayed' });
+  await visitor.press('Clear', 'Preview');
+  await sees(visitor.dialog, 'Begun workflows stay, so 1 job of those will be left.');
+  await visitor.apply('1 job is deleted. 1 job is left, because begun workflows stay.');
+  await visitor.press('Clear');
+  await visitor.dialog.getByLabel('Also begun').check();
+  await visitor.press('Preview');
+  await sees(visitor.dialog, 'This includes begun workflows, with 1 job.');
+  await visitor.apply('1 job is deleted.');
+});
+
+test('the failure queue only alerts. Can I retry without force?', async () => {
+  await failWithAlert(queue(shop, 'invoices'), queue(shop, 'alerts'));
+  await open({ name: 'invoices', state: 'failed' });
+  await visitor.press('Retry all', 'Preview');
+  await sees(visitor.dialog, '1 job will be left, because the job in the failure queue');
+  await visitor.press('Back');
+  await visitor.dialog.getByLabel('Ignore the failure queue').check();
+  await visitor.press('Preview');
+  await sees(visitor.dialog, '1 job will be retried.');
+  await visitor.apply('1 job is back in the queue.');
 });
 
 test('which children have failed? Their parent links them, and says that there are more', async () => {

@@ -90,7 +90,9 @@ test('fanOut fills a cleared queue again, until its job is cancelled', () =>
     const parts = queue(clerk, 'parts');
     const ready = () => wait(1_000).then(async () => (await parts.counts()).ready);
     work((_, run) => fanOut(run, 'all', Array(9).fill(0), { queue: 'parts', pendingMax: 3 }));
-    expect([await ready(), await parts.clear('ready'), await ready()]).toEqual([3, 3, 3]);
+    expect([await ready(), await parts.clear('ready', { begun: true }), await ready()]).toEqual([
+      3, 3, 3,
+    ]);
     await jobs.cancel('a', { children: true });
     expect(await ready()).toBe(0);
   }));

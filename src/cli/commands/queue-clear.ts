@@ -3,6 +3,7 @@ import {
   CLEARED_STATES,
   type ClearedState,
   clearJobs,
+  countBegun,
   Keys,
   unchangedSince,
 } from '../../jobs/index.ts';
@@ -17,39 +18,52 @@ import type { Host } from '../host.ts';
 import { isTerminal } from '../password-input.ts';
 import { inDoubt, inQueue, type QueueFlags } from './queue-call.ts';
 
+interface Flags extends QueueFlags {
+  readonly yes?: true;
+  readonly begun?: true;
+}
+
 const PENDING = ['ready', 'waiting', 'delayed'] as const;
 const REMARKS: Partial<Record<ClearedState, string>> = {
-  delayed: ' (also begun jobs that sleep, or wait for an event or a child)',
   done: ' (their ids can then run again)',
 };
 
 /** `quorate queue clear`. @throws CliError unless the operator agrees. */
 export async function clearQueue(
-  call: { name: string; flags: QueueFlags & { readonly yes?: true }; host: Host },
+  call: { name: string; flags: Flags; host: Host },
   words: readonly string[],
 ): Promise<void> {
   const { name, flags, host } = call;
   const states = words.length === 0 ? PENDING : [...new Set(words.map(stateOf))];
-  const cleared = await inQueue(call, async (jobs, calls, clerk) => {
+  const begun = flags.begun === true;
+  const { cleared, left } = await inQueue(call, async (jobs, calls, clerk) => {
     const keys = new Keys(name);
-    const { revision } = await new Access(clerk, keys, calls).look();
+    const queue = new Access(clerk, keys, calls);
+    const { revision } = await queue.look();
     const counts = await jobs.counts({ ...calls, withDone: states.some((at) => at === 'done') });
     const chosen = flags.yes ? states : states.filter((state) => counts[state] !== 0);
     if (!flags.yes && chosen.length > 0) {
       const parts = chosen.map(
         (state) => counted(counts[state] ?? 0, `${state} job`) + (REMARKS[state] ?? ''),
       );
-      const risk = `in ${word(name)}, this deletes ${parts.join(', ')}`;
+      const found = await countBegun(queue, chosen);
+      const workflows = (found.isWhole ? '' : 'at least ') + counted(found.jobs, 'begun workflow');
+      const among =
+        found.jobs > 0 || !found.isWhole ? `, ${begun ? 'including' : 'except'} ${workflows}` : '';
+      const risk = `in ${word(name)}, this deletes ${parts.join(', ')}${among}`;
       if (!isTerminal(host.stdin)) throw usageError(`${risk}; add --yes if you want that`);
       const rest = 'Running jobs, schedules and children in other queues stay.';
       if (!(await confirm(`Careful: ${risk}. ${rest} Go on?`, host)))
         throw new CliError(EXIT.failed, 'nothing was changed');
     }
-    if (chosen.length === 0) return 0;
+    if (chosen.length === 0) return { cleared: 0, left: 0 };
     const store = flags.yes ? clerk : unchangedSince(clerk, keys, revision);
-    return await clearJobs(store, keys, states, calls).catch(inDoubt);
+    return await clearJobs(store, keys, states, { ...calls, begun }).catch(inDoubt);
   });
-  await print(flags, host, { text: `${counted(cleared, 'job')} cleared\n`, value: { cleared } });
+  const value = { cleared, ...(left > 0 && { left }) };
+  await print(flags, host, { text: `${counted(cleared, 'job')} cleared\n`, value });
+  if (left > 0)
+    host.err(`quorate: ${counted(left, 'begun workflow')} left; --begun deletes such jobs too`);
 }
 
 function stateOf(given: string): ClearedState {

@@ -5,6 +5,7 @@ import {
   addOldJob,
   beginImport,
   failEdits,
+  failWithAlert,
   hangFirstJob,
   missSchedule,
   shipOrder,
@@ -255,6 +256,30 @@ test('clear asks once, and leaves the states that it has not named', async () =>
   expect(await quorate('queue clear')).toMatchObject({ code: 2, out: '' });
   expect(await answer('yes\n')).toMatchObject({ code: 0, out: '3 jobs cleared\n' });
   expect((await quorate('queue clear clear failed --yes -w json')).out).toBe('{"cleared":1}\n');
+});
+
+slow('clear counts the begun workflows, and deletes them only with --begun', async () => {
+  const { clerk, quorate } = await openCluster();
+  await beginImport(clerk, 4);
+  await queue(clerk, 'imports').add(null, { delayMs: 600_000 });
+  const asked = async (flag: string) => (await quorate(`queue clear imports${flag}`)).err;
+  expect(await asked('')).toContain('2 delayed jobs, except 1 begun workflow;');
+  expect(await asked(' --begun')).toContain('2 delayed jobs, including 1 begun workflow;');
+  expect(await quorate('queue clear imports --yes -w json')).toMatchObject({
+    out: '{"cleared":1,"left":1}\n',
+    err: expect.stringContaining('1 begun workflow left; --begun'),
+  });
+  expect((await quorate('queue clear imports --yes --begun')).out).toBe('1 job cleared\n');
+});
+
+slow('retry names the flag for a job whose failureQueue has run, and takes it', async () => {
+  const { clerk, quorate } = await openCluster();
+  await failWithAlert(queue(clerk, 'q'), queue(clerk, 'alerts'));
+  for (const jobs of ['a', '--all'])
+    expect((await quorate(`queue retry q ${jobs}`)).err).toContain('--ignore-failure-queue');
+  const all = 'queue retry q --all --ignore-failure-queue';
+  expect((await quorate(all)).err).toMatch(/failureQueue may have undone .* add --yes/);
+  expect((await quorate(`${all} --yes`)).out).toBe('1 job retried\n');
 });
 
 slow('a parent shows how many children are done, and is cancelled with the others', async () => {

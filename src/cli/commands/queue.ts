@@ -100,6 +100,7 @@ interface Flags extends QueueFlags {
   readonly all?: true;
   readonly children?: true;
   readonly force?: true;
+  readonly ignoreFailureQueue?: true;
   readonly from?: string[];
   readonly yes?: true;
   readonly error?: string;
@@ -194,6 +195,7 @@ function clearCommand(host: Host): Command {
   return queueCommand('clear', 'Deletes all jobs in some states, after one question.')
     .argument('<name>', 'the queue')
     .argument('[states...]', `${CLEARED_STATES.join(', ')} (default: the first three)`)
+    .option('--begun', 'also begun workflows and their children, which otherwise stay')
     .option('--yes', 'do not ask')
     .action((name: string, states: string[], flags: Flags) =>
       clearQueue({ name, flags, host }, states),
@@ -389,8 +391,9 @@ function changeCommand(host: Host, verb: keyof typeof CHANGES): Command {
     const add = (step: string, steps: string[] = []): string[] => [...steps, step];
     command
       .option('--from <STEP>', 'run this failed step again; may be repeated', add)
+      .option('--ignore-failure-queue', 'also if its job in the failureQueue has run, as an alert')
       .option('--force', 'also after a refund or the like, and if a newer job has followed')
-      .option('--yes', 'do not ask before --all with --from or --force');
+      .option('--yes', 'do not ask before --all with one of the last three');
   }
   return command.action(async (name: string, ids: string[], flags: Flags) => {
     if ((flags.all === true) === ids.length > 0) throw usageError('give either ids or --all');
@@ -400,10 +403,11 @@ function changeCommand(host: Host, verb: keyof typeof CHANGES): Command {
       throw usageError(`--from must be ${NAME.expected}`);
     const choice = {
       ...(flags.force && { force: true }),
+      ...(flags.ignoreFailureQueue && { ignoreFailureQueue: true }),
       ...(flags.from && { from: flags.from }),
       ...(flags.sleep !== undefined && { sleep: flags.sleep }),
     };
-    if (flags.all && (flags.force || flags.from) && !flags.yes)
+    if (flags.all && (flags.force || flags.from || flags.ignoreFailureQueue) && !flags.yes)
       await confirmRetry(name, flags, host);
     const missing: string[] = [];
     const outcome = await inQueue({ name, flags, host }, async (jobs, calls, clerk) => {
@@ -450,9 +454,10 @@ async function cancelParents(
 }
 
 /** @throws CliError unless the operator agrees. */
-async function confirmRetry(name: string, { force }: Flags, host: Host): Promise<void> {
+async function confirmRetry(name: string, { force, from }: Flags, host: Host): Promise<void> {
+  const which = force || from ? 'that undid work' : 'whose failureQueue may have undone work';
   const risk =
-    `this also retries the jobs of ${word(name)} that undid work, as with a refund` +
+    `this also retries the jobs of ${word(name)} ${which}, as with a refund` +
     (force ? ', and outdated jobs, whose data can overwrite those of newer ones' : '');
   if (!isTerminal(host.stdin)) throw usageError(`${risk}; add --yes if you want that`);
   if (!(await confirm(`Careful: ${risk}. Go on?`, host)))

@@ -119,7 +119,8 @@ export function skippedLines({ skipped, left, steps }: RetryReport): string[] {
   // Force would also retry the jobs that are left for another reason.
   const flags = left.inDoubt === skipped ? '--from STEP or --force' : '--from STEP';
   const inDoubt = ` of ${steps.map(word).join(', ')}; look at one, then add ${flags}`;
-  return explainLeft(left, (jobs) => counted(jobs, 'job'), inDoubt);
+  const cleanUp = ', then add --ignore-failure-queue';
+  return explainLeft(left, (jobs) => counted(jobs, 'job'), { inDoubt, cleanUp });
 }
 
 /** Omits the columns that no job fills. Scripts parse it, so only a terminal gets `children`. */

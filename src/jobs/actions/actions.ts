@@ -339,19 +339,19 @@ export async function holdsKey(queue: Access, place: Located): Promise<Condition
 }
 
 /**
- * The refusal that another job causes. Only `force` overrides it. A child may run again if its
- * parent has failed and would await it again, or already does.
+ * The refusal that another job causes. A child may run again if its parent has failed and would
+ * await it again, or already does.
  */
 export async function refusalByOthers(
   queue: Access,
   failure: StoredFailure,
-  isOutdated: boolean,
+  { isOutdated, ignoreFailureQueue }: RetryChoice & { readonly isOutdated: boolean },
 ): Promise<Refusal | null> {
   if (isOutdated) {
     const said = `was followed by a newer job for ${JSON.stringify(failure.deduplication)}`;
     return { reason: 'outdated', said: `${said}: discard it, or retry it with force` };
   }
-  const risk = await riskOfCleanUp(queue, failure);
+  const risk = ignoreFailureQueue ? null : await riskOfCleanUp(queue, failure);
   if (risk !== null) return { reason: 'cleanUp', said: risk };
   if (failure.parent === undefined) return null;
   const parent = callOf(failure.parent);
@@ -396,7 +396,8 @@ async function planRetry(
   // It precedes the refusals, so that its fence fails if the job begins after their look.
   const removal = await removeCleanUp(queue, failure).catch(nameRights(queue, failure));
   const own = refusalOf(plan, options);
-  const other = isForced ? null : await refusalByOthers(queue, failure, ofKey === null);
+  const isOutdated = ofKey === null;
+  const other = isForced ? null : await refusalByOthers(queue, failure, { ...options, isOutdated });
   // The operator must know both risks before she forces the retry.
   const refusal =
     own && other

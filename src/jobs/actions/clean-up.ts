@@ -6,6 +6,8 @@ import { readSettings } from '../records/settings.ts';
 
 /* The job in a `failureQueue` may undo the work of a failed job, so `retry` looks at it first. */
 
+const WAIVE = 'retry with ignoreFailureQueue (--ignore-failure-queue)';
+
 /** The job that a failure has added to a `failureQueue`. Null if it is done or gone. */
 export async function findCleanUp(failed: Access, { cleanUp }: StoredFailure) {
   if (!cleanUp) return null;
@@ -16,7 +18,7 @@ export async function findCleanUp(failed: Access, { cleanUp }: StoredFailure) {
   return { queue, place, hasBegun: state === 'running' || losses > 0 || runsOf(place.job) > 0 };
 }
 
-/** The rest of a sentence about the failed job. Null if its `retry` needs no `force` for that. */
+/** The rest of a sentence about the failed job. Null if its `retry` needs no waiver for that. */
 export async function riskOfCleanUp(queue: Access, failure: StoredFailure): Promise<string | null> {
   const { cleanUp } = failure;
   if (cleanUp === null) return null;
@@ -26,13 +28,13 @@ export async function riskOfCleanUp(queue: Access, failure: StoredFailure): Prom
     if (failureQueue === undefined) return null;
     const target = `the failureQueue ${JSON.stringify(failureQueue)}`;
     const said = `has failed under an older release, so a job in ${target} may undo its work`;
-    return `${said}: cancel that job or check what it has done, then retry with force`;
+    return `${said}: cancel that job or check what it has done, then ${WAIVE}`;
   }
   // A job that is gone may have been done, because its status expires.
   if ((await findCleanUp(queue, failure))?.hasBegun === false) return null;
   const job = queue.keys.sibling(cleanUp.queue).whatJob(cleanUp.id);
   const said = `may have been undone by its failureQueue (${job})`;
-  return `${said}: check what that job does, then retry with force, or discard the failed job`;
+  return `${said}: check what that job does, then ${WAIVE}, or discard the failed job`;
 }
 
 /** For the `catch` of a retry's request, because a member's denial names no key. */

@@ -1,4 +1,4 @@
-import type { ReadJobsResult } from '../../api/index.ts';
+import type { JobList, ReadJobsResult } from '../../api/index.ts';
 import type { CallOptions, Condition, Entry } from '../../client/index.ts';
 import { asPartial, failCommit, queueResultOf } from '../../client/internal.ts';
 import { hasCode } from '../../work/index.ts';
@@ -27,11 +27,14 @@ import {
   SHARED_JOBS_MAX,
 } from '../records/writes.ts';
 import { planCancel, type Removal } from './actions.ts';
+import { begunTest } from './begun-work.ts';
 import { jobOfIdleMark, unchanged } from './idle-jobs.ts';
 import { changePages, commitMoves, PARALLEL_CHANGES_MAX } from './pages.ts';
 
 /** Jobs in one page. They fill several commands, because each page waits for two round trips. */
 const CLEARED_JOBS = 4 * SHARED_JOBS_MAX;
+/** A preview examines so many jobs of a list, because a begun one costs a read of its own. */
+const PREVIEWED_JOBS_MAX = 4 * CLEARED_JOBS;
 /** A purge removes only as many jobs as a listener can store at once. */
 const PARALLEL_PURGES_MAX = 16;
 /** Each step counts as so many characters, so that `packed` bounds the steps of a command too. */
@@ -49,6 +52,20 @@ export interface ClearOptions extends CallOptions {
   readonly name?: string;
   /** Only jobs of at least this age. For a failed job, its failure counts. */
   readonly olderThanMs?: number;
+  /**
+   * Also removes begun workflows, which then neither finish nor undo their work. Those are pending
+   * jobs that have stored a step, a wait or a child, and their children. Default: false.
+   */
+  readonly begun?: boolean;
+  /** Gets the number of jobs that were left for lack of `begun`, if any. Default: a warning. */
+  readonly onLeft?: (jobs: number) => unknown;
+}
+
+/** The result of `clearJobs`. */
+export interface ClearReport {
+  readonly cleared: number;
+  /** The begun workflows that stay. */
+  readonly left: number;
 }
 
 /** See `Queue.clear`. */
@@ -57,8 +74,8 @@ export async function clearJobs(
   keys: Keys,
   states: readonly ClearedState[],
   options: ClearOptions,
-): Promise<number> {
-  const { name, olderThanMs } = options;
+): Promise<ClearReport> {
+  const { name, olderThanMs, begun = false } = options;
   const queue = new Access(store, keys, options);
   if (states.includes('done') && (name ?? olderThanMs) !== undefined) {
     const said = 'name and olderThanMs cannot select done jobs, which keep no name and no time';
@@ -73,24 +90,35 @@ export async function clearJobs(
     settings ??= readSettings(queue);
     return shareOf(place, await planCancel(queue, place, await settings), compares);
   };
+  let [changed, left, firstRevision] = [0, 0, 0];
+  const leave = (place: Located): Share[] => {
+    // A job that has moved may have been counted in an earlier state.
+    if (place.revision <= firstRevision) left++;
+    return [];
+  };
   const remove = (places: readonly Found[]): Promise<number>[] => {
     if (places[0] === undefined) return [];
     if (!isPending(places[0].record)) return discardAll(queue, places);
-    const commands = Promise.all(places.map((place) => cancel(place))).then(commandsOf);
+    const isBegun = begunTest(queue);
+    const shares = places.map(async (place) =>
+      !begun && (await isBegun(place)) ? leave(place) : [await cancel(place)],
+    );
+    const commands = Promise.all(shares).then((all) => commandsOf(all.flat()));
     // A page has at most one command for each job.
     return places.map(async (_, at) => await commitShares(queue, (await commands)[at] ?? []));
   };
-  let changed = 0;
   for (const state of CLEARED_STATES.filter((each) => states.includes(each))) {
     // Jobs that arrive meanwhile stay, so that the call ends on a busy queue.
     const start = await queue
       .look()
       .catch((error) => Promise.reject(changed > 0 ? asPartial(error, 'call again') : error));
+    firstRevision ||= start.revision;
     const isDue = (place: Located): boolean => place.revision <= start.revision && isChosen(place);
     const cancelIdle = async (mark: Entry): Promise<number> => {
       const place = mark.modRevision > start.revision ? null : await jobOfIdleMark(queue, mark);
       if (place === null || !isDue(place)) return 0;
-      return await commitShares(queue, [await cancel(place, [unchanged(mark)])]);
+      const shares = begun ? [await cancel(place, [unchanged(mark)])] : leave(place);
+      return await commitShares(queue, shares);
     };
     // An idle job may be suspended meanwhile, so such jobs precede the other delayed ones.
     if (state === 'delayed')
@@ -98,18 +126,56 @@ export async function clearJobs(
     // A purge ends at the first newer job, and the pages then find the jobs behind that one.
     if (state === 'done' && store.accepts === undefined)
       changed = await changePages(purges(queue, start), changed, (each) => each);
-    for (const list of state === 'ready' ? (['ahead', 'ready'] as const) : [state]) {
+    for (const list of listsOf(state)) {
       if (lengthsOf(start)[list] === 0) continue;
       const pages = queue.pages({ list, limit: CLEARED_JOBS, isBrief: state === 'done' });
       changed = await changePages(pages, changed, ({ places }) => remove(places.filter(isDue)));
     }
   }
-  return changed;
+  return { cleared: changed, left };
+}
+
+/** `Queue.clear` returns only the number of removed jobs, so this tells of the others. */
+export async function reportLeft({ what }: Keys, left: number, given: ClearOptions): Promise<void> {
+  if (left === 0) return;
+  if (given.onLeft !== undefined) return void (await given.onLeft(left));
+  const said = `clear has left ${left} begun workflow${left === 1 ? '' : 's'}`;
+  const kind = { type: 'QuorateWarning', code: 'QUORATE_JOBS_LEFT' };
+  process.emitWarning(`${what}: ${said}; to remove such jobs too, give begun: true`, kind);
+}
+
+/** The begun workflows that a `clear` of these states would leave, among the first jobs of each. */
+export async function countBegun(
+  queue: Access,
+  states: readonly ClearedState[],
+): Promise<{ jobs: number; isWhole: boolean }> {
+  let jobs = states.includes('delayed') ? await queue.count({ prefix: queue.keys.idle }) : 0;
+  let isWhole = true;
+  for (const list of states.flatMap(listsOf)) {
+    if (list === 'failed' || list === 'done') continue;
+    let examined = 0;
+    for await (const { places, next } of queue.pages({ list, limit: CLEARED_JOBS })) {
+      jobs += (await Promise.all(places.map(begunTest(queue)))).filter(Boolean).length;
+      examined += places.length;
+      if (examined < PREVIEWED_JOBS_MAX || next.length === 0) continue;
+      isWhole = false;
+      break;
+    }
+  }
+  return { jobs, isWhole };
+}
+
+function listsOf(state: ClearedState): JobList[] {
+  return state === 'ready' ? ['ahead', 'ready'] : [state];
 }
 
 /** Returns the number of discarded jobs. */
-export function discardAllJobs(store: QueueStore, keys: Keys, calls: CallOptions): Promise<number> {
-  return clearJobs(store, keys, ['failed'], callsOf(calls));
+export async function discardAllJobs(
+  store: QueueStore,
+  keys: Keys,
+  calls: CallOptions,
+): Promise<number> {
+  return (await clearJobs(store, keys, ['failed'], callsOf(calls))).cleared;
 }
 
 /** Removes the jobs that were done at that read. Gives their number for each command. */

@@ -25,6 +25,11 @@ export interface RetryChoice {
    */
   readonly force?: boolean;
   /**
+   * Also retries a job whose job in the `failureQueue` has begun or ended. Give it if that job
+   * undoes nothing, as with an alert. Unlike `force`, it waives no other risk.
+   */
+  readonly ignoreFailureQueue?: boolean;
+  /**
    * The names of failed or unfinished steps, which run again although the handler may have acted on
    * their failure. Other failures in doubt stay, and other unfinished steps keep their remaining
    * attempts.
@@ -48,18 +53,18 @@ export function noLeftJobs(): LeftJobs {
   return { inDoubt: 0, lacksStep: 0, outdated: 0, parent: 0, cleanUp: 0 };
 }
 
-/** A sentence for each reason. `inDoubt` ends the one about steps in doubt. */
+/** A sentence for each reason. `advice` has the ends that name the caller's own options. */
 export function explainLeft(
   left: LeftJobs,
   subject: (jobs: number) => string,
-  inDoubt: string,
+  advice: Partial<Record<keyof LeftJobs, string>>,
 ): string[] {
   return (['outdated', 'parent', 'cleanUp', 'lacksStep', 'inDoubt'] as const)
     .filter((reason) => left[reason] > 0)
-    .map((reason) => {
-      const rest = reason === 'inDoubt' ? inDoubt : '';
-      return `${subject(left[reason])} left, because ${LEFT_BECAUSE[reason]}${rest}`;
-    });
+    .map(
+      (reason) =>
+        `${subject(left[reason])} left, because ${LEFT_BECAUSE[reason]}${advice[reason] ?? ''}`,
+    );
 }
 
 /** The steps of a failed job that have not succeeded. */

@@ -81,7 +81,7 @@ test('a clear removes a delayed job together with its successor', async () => {
   await jobs.add(1, edit);
   await workUntil(jobs, (_, { sleep }) => sleep('rest', 3_600_000), { delayed: 1, running: 0 });
   const { id } = await jobs.add(2, edit);
-  expect([await jobs.clear('delayed'), await jobs.status(id)]).toEqual([2, null]);
+  expect([await jobs.clear('delayed', { begun: true }), await jobs.status(id)]).toEqual([2, null]);
 });
 
 test('a clear removes the jobs of a line that the end of its first job would let in', async () => {
@@ -91,7 +91,7 @@ test('a clear removes the jobs of a line that the end of its first job would let
 });
 
 test.each<[string, (scene: QueueScene) => Promise<unknown>]>([
-  ['clear', ({ jobs }) => jobs.clear(['delayed'])],
+  ['clear', ({ jobs }) => jobs.clear(['delayed'], { begun: true })],
   ['reschedule', ({ jobs }) => jobs.reschedule('a', 0)],
 ])('a %s moves an idle parent, unless it has just begun to work again', async (_, call) => {
   for (const wakes of [false, true]) {

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { holdsKey, refusalByOthers } from '../actions/actions.ts';
-import { noLeftJobs, RetryPlan } from '../actions/retry-plan.ts';
+import { noLeftJobs, type RetryChoice, RetryPlan } from '../actions/retry-plan.ts';
 import { isFailed, type Located, STORED_NAMES_MAX, type StoredFailure } from '../format/index.ts';
 import { type Access, accepting, NAMES_IN_MEMORY_MAX, type QueueStore } from '../records/access.ts';
 import { readRows } from '../records/timeline.ts';
@@ -110,7 +110,7 @@ export interface RetryForecast extends Coverage {
   /** So many of them need `force`, because of a newer job or because of their parent. */
   readonly outdated: number;
   readonly parent: number;
-  /** So many need it because their job in the `failureQueue` has begun or ended. */
+  /** So many need it, or `ignoreFailureQueue`, because their job there has begun or ended. */
   readonly cleanUp: number;
   /** So many of the others need `from` or `force`. */
   readonly inDoubt: number;
@@ -118,7 +118,7 @@ export interface RetryForecast extends Coverage {
   readonly steps: readonly { name: string; jobs: number; inDoubt: number }[];
 }
 
-interface ForecastOptions {
+interface ForecastOptions extends Pick<RetryChoice, 'ignoreFailureQueue'> {
   readonly limit: number;
   readonly filter: string | null;
   /** Only this job. */
@@ -136,7 +136,8 @@ export async function forecastRetry(
     const { job: failure, order } = place;
     if (filter !== null && !matchesError(failure.error, filter)) return;
     jobs++;
-    const refusal = await refusalByOthers(queue, failure, !(await holdsKey(queue, place)));
+    const isOutdated = !(await holdsKey(queue, place));
+    const refusal = await refusalByOthers(queue, failure, { ...options, isOutdated });
     if (refusal !== null) {
       left[refusal.reason]++;
       return;

@@ -94,6 +94,6 @@ test('a clear spares the jobs that have arrived or got an event since the previe
     await Promise.all(Array.from({ length: 250 }, () => jobs.add(1)));
     const store = unchangedSince(clerk, keys, (await new Access(clerk, keys).look()).revision);
     await Promise.all([jobs.send('a', 'paid'), jobs.add(1, { id: 'new' })]);
-    expect(await clearJobs(store, keys, ['ready'], {})).toBe(250);
+    expect(await clearJobs(store, keys, ['ready'], {})).toEqual({ cleared: 250, left: 0 });
     expect((await jobs.list('ready')).jobs).toMatchObject([{ id: 'a' }, { id: 'new' }]);
   }));

@@ -256,6 +256,32 @@ test.each<[string, JobHandler, WorkOptions]>([
   }),
 );
 
+test('ignoreFailureQueue waives the risk of an alert, and ships no refunded order', () =>
+  withQueue(async ({ clerk, jobs, work, end }) => {
+    let isDown = true;
+    const order: JobHandler = async ({ id }, { step }) => {
+      await step('charge', () => isDown && id !== 'refunded' && down());
+      return await step('ship', () => (isDown ? down() : 'shipped')).catch(async (error) => {
+        await step('refund', () => 1);
+        throw error;
+      });
+    };
+    work(() => 'posted', {}, queue(clerk, 'failures'));
+    work(order, { ...OPTIONS, attempts: 1 });
+    for (const id of ['a', 'b', 'refunded']) await jobs.add(1, { id });
+    await sleep(1_000);
+    isDown = false;
+    const waiver = { ignoreFailureQueue: true };
+    await expect(jobs.retry('a')).rejects.toThrow('retry with ignoreFailureQueue');
+    await expect(jobs.retry('refunded', waiver)).rejects.toThrow(/name a step .* discard it$/);
+    const all = { limit: 9, filter: null, ...waiver };
+    const forecast = await forecastRetry(new Access(clerk, KEYS), all);
+    expect(forecast).toMatchObject({ jobs: 3, cleanUp: 0, inDoubt: 1 });
+    expect([await jobs.retry('a', waiver), await jobs.retryAll(waiver)]).toEqual([true, 1]);
+    expect([await end('a'), await end('b')]).toEqual(['shipped', 'shipped']);
+    expect(await jobs.status('refunded')).toMatchObject({ state: 'failed' });
+  }));
+
 test('discard leaves that job alone, and retry needs force also after its status has expired', () =>
   withFailure(async ({ jobs, work, end }, failures) => {
     await jobs.add(1, { id: 'b' });
@@ -280,10 +306,12 @@ async function forgetCleanUp(clerk: Clerk): Promise<void> {
   await clerk.txn({ success: [movesOn(KEYS, [move])] });
 }
 
-test('a failure of 0.9.0 needs force if its queue has a failureQueue', () =>
+test('a failure of 0.9.0 needs a waiver if its queue has a failureQueue', () =>
   withFailure(async ({ clerk, jobs, end }) => {
     await forgetCleanUp(clerk);
-    await expect(jobs.retry('a')).rejects.toThrow(/failureQueue "failures" may undo.*force/);
+    await expect(jobs.retry('a')).rejects.toThrow(
+      /failureQueue "failures" may undo.*ignoreFailureQueue/,
+    );
     expect(await jobs.retryAll()).toBe(0);
     const forecast = await forecastRetry(new Access(clerk, KEYS), { limit: 9, filter: null });
     expect(forecast).toMatchObject({ jobs: 1, cleanUp: 1 });

@@ -113,6 +113,8 @@ export const CLEAR_RULES: Rules<ClearOptions> = {
   ...CALL_RULES,
   name: NAME,
   olderThanMs: integer(0, keepMsMax),
+  begun: BOOLEAN,
+  onLeft: FUNCTION,
 };
 export const HANDLERS: Rule = {
   expected: 'a function, or an object with a function for each name',
@@ -128,7 +130,12 @@ const STEP_NAMES: Rule = {
   expected: "a step's name, or an array of names",
   accepts: (given) => [given].flat().length > 0 && [given].flat().every(NAME.accepts),
 };
-export const RETRY_RULES = { ...CALL_RULES, force: BOOLEAN, from: STEP_NAMES };
+export const RETRY_RULES = {
+  ...CALL_RULES,
+  force: BOOLEAN,
+  ignoreFailureQueue: BOOLEAN,
+  from: STEP_NAMES,
+};
 export const STEP_RULES: Rules<StepOptions> = {
   ...RETRY_POLICY_RULES,
   retryIf: FUNCTION,

@@ -86,7 +86,9 @@ test('an idle job is counted, listed and cleared as a delayed one', () =>
       const rest = await jobs.list('delayed', { after: `${first.next}`, newestFirst });
       expect([...first.jobs, ...rest.jobs]).toMatchObject([{ id: 'b' }, { waitsFor: ['31'] }]);
     }
-    expect(await jobs.clear('delayed')).toBe(2);
+    const left: number[] = [];
+    expect([await jobs.clear('delayed', { onLeft: (n) => left.push(n) }), left]).toEqual([1, [1]]);
+    expect(await jobs.clear('delayed', { begun: true })).toBe(1);
     expect(await jobs.counts()).toMatchObject({ delayed: 0, running: 1 });
     expect((await clerk.range({ prefix: 'queue/q/control/idle/' })).count).toBe(0);
   }));
@@ -104,7 +106,9 @@ test.each([{}, { group: 't' }, { group: 't', groupConcurrency: 1 }])(
         return await run.step('last', () => wait(2_000, ++calls));
       });
       await jobs.send('a', 'go').then(() => wait(400));
-      expect([await jobs.clear('delayed'), await jobs.reschedule('a', 0)]).toEqual([0, false]);
+      expect([await jobs.clear('delayed', { begun: true }), await jobs.reschedule('a', 0)]).toEqual(
+        [0, false],
+      );
       await wait(4_000);
       expect(await jobs.inspect('a')).toMatchObject({ state: 'delayed', sleep: 'limit', runs: 4 });
       expect(await jobs.reschedule('a', 1_000)).toBe(true);

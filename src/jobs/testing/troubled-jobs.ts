@@ -84,6 +84,18 @@ export async function failEdits(jobs: Queue): Promise<void> {
   }
 }
 
+/** Fails the job `a`, and completes the job that this adds to its `failureQueue`. */
+export async function failWithAlert(jobs: Queue, alerts: Queue): Promise<void> {
+  const stopping = new AbortController();
+  const options = { failureQueue: alerts, attempts: 1, onError() {}, signal: stopping.signal };
+  await jobs.add(null, { id: 'a' });
+  await jobs.work(() => Promise.reject(new Error('down')), {
+    ...options,
+    onFailed: () => stopping.abort(),
+  });
+  await workUntil(alerts, () => {}, { ready: 0, running: 0 });
+}
+
 /** Leaves the job `album` of `imports` waiting for children in `photos`. A quarter is done. */
 export async function beginImport(clerk: Clerk, length: number): Promise<void> {
   const imports = queue(clerk, 'imports');

@@ -23,7 +23,7 @@ export async function expireFailedJobs(
     let left = 0;
     try {
       left = lengthsOf(await accessOf(context, signal).look()).failed;
-      if (left > 0) left -= await clearJobs(clerk, keys, ['failed'], old);
+      if (left > 0) left -= (await clearJobs(clerk, keys, ['failed'], old)).cleared;
     } catch (error) {
       const { blame, retry } = traitsOf(error);
       if (signal.aborted || (retry === 'never' && blame !== 'input')) throw error;

@@ -11,9 +11,11 @@ import { GrpcError } from '../../grpc/index.ts';
 import {
   Access,
   CLEARED_STATES,
+  type ClearedState,
   cancelJob,
   cancelWithChildren,
   clearJobs,
+  countBegun,
   discardAllJobs,
   discardJob,
   explainLeft,
@@ -129,7 +131,8 @@ export function listJobsOfState(asked: Asked): Promise<Jobs> {
     const shown = await withProgress(own, jobs);
     const rows = shown.map((job) => rowOf(job, jobExcerptCharacters, hasValues));
     const mayWrite = reader.mayWrite(fullKey(asked, keys.root));
-    return { queue, revision, points, schedules, rows, next, mayWrite, isNewestFirst };
+    const begun = await countBegun(own, statesOf(asked));
+    return { queue, revision, points, schedules, rows, next, mayWrite, isNewestFirst, begun };
   });
 }
 
@@ -165,7 +168,13 @@ export function listErrors(asked: Asked): Promise<Failures> {
 
 export function planRetry(asked: Asked): Promise<RetryPreview> {
   const one = asked.request.has('id') && { id: asked.request.text('id') };
-  const options = { limit: examinedFailuresMax, filter: filterOf(asked), ...one };
+  const ignoreFailureQueue = asked.request.flag('ignoreFailureQueue');
+  const options = {
+    limit: examinedFailuresMax,
+    filter: filterOf(asked),
+    ignoreFailureQueue,
+    ...one,
+  };
   return inQueue(asked, async (own) => {
     const { revision } = await own.look();
     return { revision, ...(await forecastRetry(own, options)) };
@@ -251,8 +260,11 @@ export function changeQueue(asked: Asked): Promise<Done> {
       return { text: type === 'pause' ? 'The queue is paused.' : 'The queue runs again.' };
     }
     if (type === 'clear') {
-      const states = CLEARED_STATES.filter((state) => asked.request.flag(state));
-      return { text: `${jobsAre(await clearJobs(store, keys, states, {}))} deleted.` };
+      const begun = asked.request.flag('begun');
+      const { cleared, left } = await clearJobs(store, keys, statesOf(asked), { begun });
+      const text = `${jobsAre(cleared)} deleted.`;
+      if (left === 0) return { text };
+      return { text: `${text} ${jobsAre(left)} left, because begun workflows stay.` };
     }
     const chosen = withError(store, filterOf(asked));
     if (type === 'discardAll')
@@ -262,7 +274,8 @@ export function changeQueue(asked: Asked): Promise<Done> {
     const text = `${jobsAre(retried)} back in the queue.`;
     if (skipped === 0) return { text };
     // Force would also retry the jobs that are left for another reason.
-    const advice = `. Choose a step${left.inDoubt === skipped ? ', or force the retry' : ''}`;
+    const inDoubt = `. Choose a step${left.inDoubt === skipped ? ', or force the retry' : ''}`;
+    const advice = { inDoubt, cleanUp: ', then choose to ignore the failure queue' };
     return { text: `${text} ${explainLeft(left, jobsAre, advice).join('. ')}.`, isPartial: true };
   });
 }
@@ -283,8 +296,13 @@ function asPreviewed(asked: Asked, change: (own: Access) => Promise<Done>): Prom
   });
 }
 
+function statesOf({ request }: Asked): ClearedState[] {
+  return CLEARED_STATES.filter((state) => request.flag(state));
+}
+
 function retryOptionsOf(asked: Asked, force: boolean): RetryOptions {
-  return { force, ...(asked.request.has('step') && { from: nameIn(asked, 'step') }) };
+  const from = asked.request.has('step') && { from: nameIn(asked, 'step') };
+  return { force, ignoreFailureQueue: asked.request.flag('ignoreFailureQueue'), ...from };
 }
 
 function nameIn({ request }: Asked, field: string): string {

@@ -1,0 +1,98 @@
+import { setTimeout as wait } from 'node:timers/promises';
+import { expect, test } from 'vitest';
+import { fanOut, type JobHandler, queue } from '../../recipes/index.ts';
+import { Keys } from '../format/index.ts';
+import { Access } from '../records/access.ts';
+import {
+  collectWarnings,
+  crashWorkerOf,
+  down,
+  HOUR_MS,
+  type Scene,
+  withJob,
+  withQueue,
+} from '../testing/job-scene.ts';
+import { countBegun } from './clear.ts';
+
+const PENDING = ['waiting', 'delayed', 'ready'] as const;
+const OPTIONS = { backoffMs: HOUR_MS, backoffMsMax: HOUR_MS, onError() {} };
+const warnings = collectWarnings();
+
+const awaitParcel: JobHandler = async (_, { step, waitFor }) => {
+  await step('charge', () => 1);
+  return await waitFor('packed');
+};
+
+/** The numbers of jobs that a preview finds begun, that `clear` removes, and that it leaves. */
+async function clear({ clerk, jobs }: Scene): Promise<number[]> {
+  const preview = await countBegun(new Access(clerk, new Keys('q')), PENDING);
+  let left = 0;
+  const cleared = await jobs.clear(PENDING, { onLeft: (count) => (left = count) });
+  return [preview.jobs, cleared, left];
+}
+
+test.each<[string, JobHandler, ((scene: Scene) => Promise<unknown>)?]>([
+  ['waits for an event', awaitParcel],
+  ['has been woken', awaitParcel, ({ jobs }) => jobs.send('a', 'packed')],
+  ['sleeps', (_, { sleep }) => sleep('rest', HOUR_MS)],
+  ['is in the pause of its first step', (_, { step }) => step('charge', down)],
+  ['is in its backoff', (_, { step }) => step('charge', () => 1).then(down)],
+  ['waits for a child', (_, { child }) => child('part', 1, { queue: 'parts' })],
+  ['waits for a fanOut', (_, run) => fanOut(run, 'all', [1, 2], { queue: 'parts' })],
+  [
+    'has been retried',
+    (_, { step }) => step('charge', down, { attempts: 1 }),
+    ({ jobs }) => jobs.retry('a'),
+  ],
+])('clear leaves a workflow that %s, unless it is asked', (_, handler, then) =>
+  withJob(async (scene) => {
+    const { jobs, work } = scene;
+    await wait(500, work(handler, OPTIONS)).then((stop) => stop());
+    await then?.(scene);
+    await jobs.add(null, { delayMs: HOUR_MS });
+    expect(await clear(scene)).toEqual([1, 1, 1]);
+    expect([await jobs.clear(PENDING, { begun: true }), await jobs.status('a')]).toEqual([1, null]);
+  }),
+);
+
+test('clear leaves a workflow whose worker has crashed', () =>
+  withJob(async (scene) => {
+    const { clerk, jobs, work } = scene;
+    work((_, { step }) => step('charge', () => 1).then(() => new Promise(() => {})), OPTIONS);
+    await wait(500).then(() => jobs.pause());
+    await crashWorkerOf(clerk, 'a').then(() => wait(500));
+    expect(await clear(scene)).toEqual([1, 0, 1]);
+  }));
+
+test('clear leaves a woken workflow that waits for its group', () =>
+  withQueue(async (scene) => {
+    const { jobs, work } = scene;
+    const group = { group: 'g', groupConcurrency: 1 };
+    for (const id of ['a', 'b', 'c']) await jobs.add(null, { id, ...group });
+    work((job, run) => (job.id === 'a' ? awaitParcel(job, run) : wait(3_000)));
+    await wait(1_000).then(() => jobs.send('a', 'packed'));
+    expect(await jobs.inspect('a')).toMatchObject({ state: 'waiting' });
+    expect([await clear(scene), await scene.end()]).toEqual([[1, 1, 1], true]);
+  }));
+
+test('clear leaves children while their parent is pending', () =>
+  withJob(async ({ clerk, jobs, work }) => {
+    const parts = queue(clerk, 'parts');
+    const options = { queue: 'parts' };
+    work((_, run) => Promise.all([run.child('one', 1, options), fanOut(run, 'all', [2], options)]));
+    await wait(500);
+    expect(await parts.clear('ready')).toBe(0);
+    expect(warnings()).toMatch(/"parts": clear has left 2 begun workflows; .* begun: true\n$/);
+    await jobs.cancel('a');
+    expect(await parts.clear('ready')).toBe(2);
+  }));
+
+test('clear removes plain jobs that have run, and jobs that only have an event', () =>
+  withJob(async (scene) => {
+    const { jobs, work } = scene;
+    await jobs.send('a', 'early');
+    await wait(500, work(down, OPTIONS)).then((stop) => stop());
+    await jobs.add(null, { id: 'b' }).then(() => jobs.send('b', 'early'));
+    expect(await jobs.inspect('a')).toMatchObject({ state: 'delayed', attempts: 1 });
+    expect([await jobs.clear(PENDING), warnings()]).toEqual([2, '']);
+  }));
