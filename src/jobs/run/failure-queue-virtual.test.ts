@@ -306,7 +306,7 @@ async function forgetCleanUp(clerk: Clerk): Promise<void> {
   await clerk.txn({ success: [movesOn(KEYS, [move])] });
 }
 
-test('a failure of 0.9.0 needs a waiver if its queue has a failureQueue', () =>
+test('a failure of 0.9.0 needs a waiver or force if its queue has a failureQueue', () =>
   withFailure(async ({ clerk, jobs, end }) => {
     await forgetCleanUp(clerk);
     await expect(jobs.retry('a')).rejects.toThrow(
