@@ -249,7 +249,7 @@ test('clear asks once, and leaves the states that it has not named', async () =>
   };
   expect(await quorate('queue clear clear')).toMatchObject({
     code: 2,
-    err: expect.stringMatching(/1 ready job, 1 waiting job, 1 delayed job .* add --yes/),
+    err: expect.stringMatching(/1 ready job, 1 waiting job, 1 delayed job; add --yes/),
   });
   expect((await quorate('queue clear clear running --yes')).err).toContain('queue cancel');
   expect(await answer('no\n')).toMatchObject({ code: 1, out: '' });
