@@ -222,7 +222,7 @@ export interface JobLink {
 }
 
 export interface Jobs extends Rows<JobRow> {
-  /** The begun workflows in the request's `ClearedStates`. Unless it is whole, there may be more. */
+  /** Begun workflows in the request's `ClearedStates`. There may be more unless `isWhole`. */
   readonly begun: { readonly jobs: number; readonly isWhole: boolean };
   readonly queue: QueueRow;
   /** The counts of `queue` were read after it. */

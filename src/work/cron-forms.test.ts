@@ -69,12 +69,12 @@ test.each([
   expect(() => timesOf(pattern)).toThrow(advice);
 });
 
-test('a pattern that croner accepts is never translated', () => {
+test('a pattern that croner accepts is never translated', async () => {
   const day = fc.constantFrom('0', '1', '5', '7', 'SUN', 'mon', 'FRI', '*');
   const item = fc.tuple(day, fc.option(day), fc.constantFrom('', '/2', '#2', 'L'));
   const property = fc.property(item, ([start, end, rest]) => {
     const pattern = `0  0 * * ${start}${end === null ? '' : `-${end}`}${rest}`;
     if (translated(pattern) !== pattern) expect(() => new Cron(pattern)).toThrow();
   });
-  fc.assert(property, { numRuns: sampled(300) });
+  await fc.assert(property, { numRuns: sampled(300) });
 });
