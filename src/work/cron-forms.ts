@@ -12,8 +12,8 @@ interface Field {
   readonly names?: readonly string[];
 }
 
-const DAYS = 'SUN MON TUE WED THU FRI SAT'.split(' ');
-const MONTHS = 'JAN FEB MAR APR MAY JUN JUL AUG SEP OCT NOV DEC'.split(' ');
+const DAYS = ['SUN', 'MON', 'TUE', 'WED', 'THU', 'FRI', 'SAT'];
+const MONTHS = ['JAN', 'FEB', 'MAR', 'APR', 'MAY', 'JUN', 'JUL', 'AUG', 'SEP', 'OCT', 'NOV', 'DEC'];
 const WEEKDAY: Field = { min: 0, max: 6, names: DAYS };
 const YEAR: Field = { min: 1970, max: 9999 };
 /** From the seconds to the year. */

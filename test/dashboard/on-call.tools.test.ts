@@ -325,7 +325,7 @@ test('does Cancel delete a job that was paid or replaced after its preview? No',
   await isRefusedAfter(id, () => sales.add(2, options));
   await visitor.press(`Cancel ${id}`);
   await visitor.apply('The job is cancelled.');
-  await sales.clear(['delayed', 'ready']);
+  await sales.clear(['delayed', 'ready'], { begun: true });
 });
 
 test('did I mistype? The page says that nothing matches, and ignores pasted spaces', async () => {
