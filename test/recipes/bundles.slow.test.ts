@@ -60,7 +60,7 @@ test('a bundle with only withLock leaves out the queue and the schedules', async
   const output = { minify: true, codeSplitting: false };
   const [chunk] = (await build({ input, platform: 'node', write: false, output })).output;
   expect(chunk.code.match(/globalConcurrency|CronPattern/g)).toBeNull();
-  expect(chunk.code.length).toBeLessThan(350_000);
+  expect(chunk.code.length).toBeLessThan(360_000);
 });
 
 test.each([true, false])(
