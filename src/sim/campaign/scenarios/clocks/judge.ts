@@ -37,6 +37,12 @@ export class TimeJudge {
     this.#open.set(name, { fromMs: nowMs + delayMs, toMs: nowMs + longestMs });
   }
 
+  /** The delay may begin again now. */
+  prolong(name: string, delayMs: number): void {
+    const due = this.#open.get(name);
+    if (due !== undefined) this.#open.set(name, { ...due, toMs: this.#world.nowMs + delayMs });
+  }
+
   /** Call it when the code after that delay begins. A repeated start says nothing of clocks. */
   start(name: string): void {
     const due = this.#open.get(name);

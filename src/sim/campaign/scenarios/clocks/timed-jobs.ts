@@ -80,8 +80,13 @@ async function rescheduleSoon(jobs: Queue<Timed>, id: string, delayMs: number): 
 
 /** `begun` has the jobs whose delays were given, whatever their workers have stored of that. */
 export function timedHandler(judge: TimeJudge, begun: Set<string>): JobHandler<Timed> {
-  return async ({ id, data: { name, kind, ms } }, { step, sleep, waitFor, retryAfter }) => {
+  return async ({ id, run, data: { name, kind, ms } }, { step, sleep, waitFor, retryAfter }) => {
     judge.start(`first run of ${name}`);
+    // An offer has lapsed in a failover, so the first run may have stored nothing.
+    if (run === 1 && begun.has(id)) {
+      if (kind === 'sleep' || kind === 'timeout') judge.prolong(name, ms);
+      else begun.delete(id);
+    }
     const begins = (longestMs = ms): boolean => {
       if (begun.has(id)) return false;
       begun.add(id);
