@@ -28,7 +28,8 @@ test.each([1, 2])('a backlog does not keep the rate from a retry, with %i worker
     await jobs.add(0, { id: 'a' });
     await Promise.all(Array.from({ length: 12 }, () => jobs.add(0)));
     for (let n = 0; n < workers; n++) work(handler, LIMITED);
-    expect(await end()).toBeLessThanOrEqual(2 * workers);
+    // Two workers race for each start, but the retry still precedes half of the backlog.
+    expect(await end()).toBeLessThanOrEqual(workers === 1 ? 2 : 6);
   }),
 );
 
