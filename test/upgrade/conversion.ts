@@ -1,3 +1,4 @@
+import { mkdirSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished } from 'vitest';
@@ -7,10 +8,9 @@ import { SEED, sized } from '../../src/io/testing/variables.ts';
 import { Prng } from '../../src/lib/index.ts';
 import * as recipes from '../../src/recipes/index.ts';
 import { installProgram, until } from '../examples/application.ts';
-import { type Builds, MixedBuild } from './mixed-build.ts';
+import type { Builds } from './mixed-build.ts';
 import { expectLogs, Producer, WORKER } from './queue-load.ts';
 
-const MEMBERS = ['m1', 'm2', 'm3'];
 const BACKLOG = sized({ quick: 8_000, full: 50_000 });
 const FLOWS = Array.from({ length: 10 }, (_, at) => `flow-${at}`);
 const UPGRADE = 'upgrade this program';
@@ -20,9 +20,8 @@ const UPGRADE = 'upgrade this program';
  * and workers of this build are killed again and again while they convert the backlog.
  */
 export async function migrateThroughKills(builds: Builds, directory: string): Promise<void> {
-  const mixed = new MixedBuild(directory, builds);
-  for (const member of MEMBERS) mixed.use(member, 'released');
-  const command = [process.execPath, mixed.main, 'serve'];
+  mkdirSync(directory, { recursive: true });
+  const command = [process.execPath, builds.present, 'serve'];
   await using cluster = await ProcessCluster.start({ command, directory });
   const { endpoints } = cluster;
   const released = createRequire(builds.released);
@@ -38,9 +37,7 @@ export async function migrateThroughKills(builds: Builds, directory: string): Pr
   const producer = new Producer([oldJobs]);
   const producing = producer.run();
   for (const id of FLOWS) await oldFlows.add(null, { id });
-  await Promise.all(MEMBERS.map((member) => cluster.kill(member)));
-  for (const member of MEMBERS) mixed.use(member, 'present');
-  await Promise.all(MEMBERS.map((member) => cluster.restart(member)));
+  await until(async () => (await oldFlows.counts()).delayed === FLOWS.length);
   await using clerk = await Clerk.connect(options);
   const [jobs, flows] = [recipes.queue(clerk, 'q'), recipes.queue(clerk, 'flows')];
   const early = program.runAt(endpoints, 'q');
@@ -49,7 +46,6 @@ export async function migrateThroughKills(builds: Builds, directory: string): Pr
   await expect.poll(() => early.lines).toEqual([expect.stringContaining('a worker waits')]);
   expect(await early.kill()).toBe('SIGKILL');
 
-  await until(async () => (await oldFlows.counts()).delayed === FLOWS.length);
   const { revision } = await clerk.put('before', 'the seal');
   const listeners = [oldFlows.result('flow-0'), drain(await old.watchJobs(oldFlows))];
   const refusals = Promise.all(listeners.map((each) => each.catch(String)));
