@@ -342,9 +342,15 @@ export interface RangeResult {
 }
 
 /** The live data under a quota. For the whole store, this is an estimate. */
-export interface Usage {
+export interface QuotaUsage {
   readonly usedBytes: number;
   readonly limitBytes: number;
+}
+
+/** The same in an answer. */
+export interface Usage extends QuotaUsage {
+  /** The leader drops the oldest droppable jobs if this quota runs short. */
+  readonly dropsJobs: boolean;
 }
 
 export interface TxnResult {

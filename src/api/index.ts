@@ -115,6 +115,7 @@ export {
 export {
   COMMANDS_LEVEL,
   CONDITION_TARGETS,
+  DROP_LEVEL,
   hasTtl,
   isReadTxn,
   isStepResult,

@@ -48,7 +48,7 @@ test('a condition raises the level of its transaction', () => {
 
 test('the released levels gain no step', () => {
   const later = EXAMPLES.filter((step) => level(hidden([step])) > 1).map(({ type }) => type);
-  expect([new Set(later), COMMANDS_LEVEL]).toEqual([new Set(['increment', 'move']), 8]);
+  expect([new Set(later), COMMANDS_LEVEL]).toEqual([new Set(['increment', 'move']), 9]);
 });
 
 test.each(EXAMPLES)('a prefix moves all keys of $type, and keeps the step valid', (step) => {

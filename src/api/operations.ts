@@ -11,6 +11,7 @@ import type {
 } from './command.ts';
 import { type KeyRange, prefixRange, withPrefix } from './key-range.ts';
 import { rangeOfReadJobs, showsJobs } from './queues/journal.ts';
+import type { JobMove } from './queues/moves.ts';
 import { bytesOfJobs, validateJobs, validateReadJobs } from './queues/validate.ts';
 import { movedRange, validateMove } from './steps.ts';
 import {
@@ -177,8 +178,11 @@ export const CONDITION_TARGETS = Object.keys(CONDITIONS) as readonly (keyof type
 
 const LEVELS = Object.entries({ ...OPERATIONS, ...CONDITIONS });
 
+/** The first level of the move `drop`, and of the jobs that it may remove. */
+export const DROP_LEVEL = 9;
+
 /** From this feature level on, a cluster knows every command. */
-export const COMMANDS_LEVEL = Math.max(...LEVELS.map(([, { level }]) => level));
+export const COMMANDS_LEVEL = Math.max(DROP_LEVEL, ...LEVELS.map(([, { level }]) => level));
 
 export function rowOf(operation: Single): Row<Single> {
   return OPERATIONS[operation.type];
@@ -194,6 +198,7 @@ export function levelOf(command: Command): number {
 }
 
 function levelOfPart(part: Operation | TxnOperation): number {
+  if (part.type === 'jobs' && part.moves.some(isOfDrops)) return DROP_LEVEL;
   if (part.type !== 'txn') return rowOf(part).level;
   let level = 1;
   for (const { operand } of part.compares) {
@@ -201,6 +206,10 @@ function levelOfPart(part: Operation | TxnOperation): number {
   }
   for (const step of stepsOf(part)) level = Math.max(level, levelOfPart(step));
   return level;
+}
+
+function isOfDrops(move: JobMove): boolean {
+  return move.type === 'drop' || (move.type === 'end' && move.state === 'droppable');
 }
 
 /** True if it may add keys, values or leases, in any branch. */

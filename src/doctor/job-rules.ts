@@ -3,8 +3,8 @@ import { counted, type Examination, type Problem } from './examination.ts';
 /** The alerts `QuorateQueueSlow` and `QuorateQueueStuck` have the same bound. */
 const SLOW_SECONDS = 900;
 
-/** Workers have the same bound. */
-const GIVEN_ID_QUOTA_SHARE_MAX = 0.5;
+/** The leader drops ids to keep live data at 75 %, and this metric is a rougher estimate. */
+const GIVEN_ID_QUOTA_SHARE_MAX = 0.7;
 
 /** Metrics may lack the queues of a namespace, so this does not ask whether any exists. */
 export function shortenedIds({ present }: Examination): readonly Problem[] {
@@ -18,8 +18,8 @@ export function shortenedIds({ present }: Examination): readonly Problem[] {
     .map(({ name }) => name);
   if (members.length === 0) return [];
   const text =
-    'Live data take over half of the quota. So job queues keep the ids that applications give ' +
-    'for ten minutes instead of a day, and a later repeat runs again.';
+    'Live data take over 70 % of the quota. From 75 % on, job queues drop the oldest ids that ' +
+    'applications have given before their day is over, and a later repeat runs again.';
   const next = 'Give such queues a keepMs, delete data, or raise --quota-backend-bytes.';
   return [{ kind: 'jobs', members, text, next }];
 }

@@ -448,11 +448,11 @@ test('a queue that is not converted is a notice', () => {
   expect(notice(present('a', { metrics }), b, c).text).toContain('2 queues are not converted');
 });
 
-test('live data above half of the quota are a notice, because job ids are kept shorter', () => {
+test('live data above 70 % of the quota are a notice, because old job ids may be dropped', () => {
   const withLive = (share: number) =>
     present('a', {
       metrics: `quorate_live_data_bytes ${share * GIB}\netcd_server_quota_backend_bytes ${GIB}\n`,
     });
-  expect(notice(withLive(0.51), b, c).text).toContain('ten minutes instead of a day');
-  expect(noticesOf(examination([withLive(0.5), b, c]))).toEqual([]);
+  expect(notice(withLive(0.71), b, c).text).toContain('drop the oldest ids');
+  expect(noticesOf(examination([withLive(0.69), b, c]))).toEqual([]);
 });

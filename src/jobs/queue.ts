@@ -86,7 +86,7 @@ export interface QueueOptions {
   /**
    * How long the id and result of a job stay after it is done; from 2,000. A job gets the longer of
    * its producer's and the stored time. Without either, it gets ten minutes, or a day if `add` gave
-   * its `id` and at most half of the quota is used.
+   * its `id`. If a quota runs short, the oldest of those ids go early.
    */
   readonly keepMs?: number | null;
   /** Keeps a done or cancelled job's data, times and steps for `keepMs`. Default: false. */

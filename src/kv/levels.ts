@@ -72,6 +72,10 @@ export const FIRST_LEVEL_OF = {
 
   /** An append to a long value stores only its suffix. */
   chunks: 9,
+  /** The newest add of a group sets the limit of all its jobs. */
+  groupLimits: 9,
+  /** A tick ends before the limit of the journal's bytes, which would refuse it. */
+  shortJournals: 9,
 };
 
 /** Whether each rule is in force. */

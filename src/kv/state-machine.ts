@@ -54,7 +54,13 @@ import {
   writeCounters,
   writePositionRow,
 } from './position.ts';
-import { dueQueues, firstQueueTimes, type QueueTimes } from './queues/directory.ts';
+import {
+  type DroppableQueue,
+  droppableQueues,
+  dueQueues,
+  firstQueueTimes,
+  type QueueTimes,
+} from './queues/directory.ts';
 import { outlookOf, type QueueOutlook } from './queues/outlook.ts';
 import { refusalOfOldRange } from './queues/seal.ts';
 import { keepReceipt } from './receipt.ts';
@@ -269,8 +275,13 @@ export class KvStateMachine {
   }
 
   /** The roots of the first queues that need a tick at these times. */
-  dueQueues(now: QueueTimes, limit: number): Uint8Array[] {
-    return dueQueues(this.#tables, now, limit);
+  dueQueues(now: QueueTimes, limit: number, except?: ReadonlySet<string>): Uint8Array[] {
+    return dueQueues(this.#tables, now, limit, except);
+  }
+
+  /** Use it before the next batch. */
+  droppableQueues(): Iterable<DroppableQueue> {
+    return droppableQueues(this.#tables);
   }
 
   /**

@@ -175,7 +175,7 @@ export class Tables {
     this.#store.remove(table, key);
   }
 
-  /** Bytes added to `history` and `chunks` since the last call, including rows that were rolled back. */
+  /** Bytes added to `history` and `chunks` since the last call, also by rolled-back commands. */
   takeHistoryBytes(): number {
     const bytes = this.#historyBytes;
     this.#historyBytes = 0;

@@ -43,7 +43,7 @@ test('a value prefix leaves out other changes, which plain polls still get', asy
   expect(answers.map(({ events }) => events.length)).toEqual([1, 0, 2]);
 });
 
-test('a value that grows by appends is read whole for its watchers, and for no others', async () => {
+test('an appended value is read whole for its watchers, and for no others', async () => {
   const { world, answers, poll, answeredAfter } = setUp();
   const { machine } = world.backend;
   const line = utf8Bytes('x'.repeat(2_000));

@@ -16,8 +16,8 @@ const FLOWS = Array.from({ length: 10 }, (_, at) => `flow-${at}`);
 const UPGRADE = 'upgrade this program';
 
 /**
- * Programs of 0.9.0, the `released` build here, fill queues in their format. Then their worker dies,
- * and workers of this build are killed again and again while they convert the backlog.
+ * Programs of 0.9.0, the `released` build here, fill queues in their format. Then their worker
+ * dies, and workers of this build are killed again and again while they convert the backlog.
  */
 export async function migrateThroughKills(builds: Builds, directory: string): Promise<void> {
   mkdirSync(directory, { recursive: true });

@@ -213,7 +213,11 @@ function writePutResult(writer: ProtoWriter, result: PutResult): void {
   if (result.prevKv !== null) writeInner(writer, 2, KEY_VALUE, result.prevKv);
 }
 
-const USAGE = new MessageType('Usage', { usedBytes: uint(1), limitBytes: uint(2) });
+const USAGE = new MessageType('Usage', {
+  usedBytes: uint(1),
+  limitBytes: uint(2),
+  dropsJobs: flag(3),
+});
 
 function writeRangeResult(writer: ProtoWriter, result: RangeResult): void {
   writer.uint(1, result.revision);

@@ -103,6 +103,7 @@ const MOVE = new OneOf<JobMove>('move of a job', {
   restore: [12, tagged('restore', RESTORE)],
   reclaim: [13, tagged('reclaim', { owner: bytes(1) })],
   purge: [14, tagged('purge', { revision: uint(1) })],
+  drop: [15, tagged('drop', { doneMs: uint(1) })],
 });
 
 const STEP_ROW: Codec<JobStepRow> = new MessageType('JobStepRow', {

@@ -55,6 +55,7 @@ export const MOVES: { readonly [Type in JobMove['type']]: Extract<JobMove, { typ
   pause: { type: 'pause', isPaused: false },
   tick: { type: 'tick', wallMs: 0 },
   purge: { type: 'purge', revision: 0 },
+  drop: { type: 'drop', doneMs: 0 },
   reclaim: { type: 'reclaim', owner: NONE },
   restore: {
     type: 'restore',

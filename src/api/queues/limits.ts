@@ -21,7 +21,7 @@ export const JOB_LIMITS = {
   pageBytes: 1024 * 1024,
   /** The keys of steps that the takes of one transaction bring. They also have `pageBytes`. */
   stepRowsMax: 1_000,
-  /** A tick ends when it has read and written so many bytes of rows. */
+  /** A tick ends when it has read and written so many bytes of rows, or its journal has them. */
   tickBytes: 1024 * 1024,
   /** The same for a transaction, which is then refused. It keeps those rows in memory. */
   rowBytesMax: 64 * 1024 * 1024,
@@ -32,6 +32,8 @@ export const JOB_LIMITS = {
    * store each change of a commit, and its own position, in one transaction.
    */
   listenerWrites: 2,
+  /** Droppable jobs that are done within so much log time have the same age. */
+  dropUnitMs: 60_000,
   /** A queue removes itself when it has been empty for so much log time. */
   idleMs: 5_000,
 } as const;

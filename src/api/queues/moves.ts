@@ -37,7 +37,8 @@ export type JobMove =
   | TickQueue
   | RestoreJob
   | ReclaimJobs
-  | PurgeJobs;
+  | PurgeJobs
+  | DropJobs;
 
 /** The fields of a job that its producer chooses. */
 interface JobFields {
@@ -182,7 +183,8 @@ export interface EndJob extends JobFence, JobTexts, Lingering {
   readonly hasSteps: boolean;
 }
 
-export const JOB_ENDS = ['done', 'failed', 'removed'] as const;
+/** A `droppable` job is done, and a `drop` may end it before its `keepMs`. That needs level 9. */
+export const JOB_ENDS = ['done', 'failed', 'removed', 'droppable'] as const;
 
 /**
  * Removes done jobs in the order of their expiry, until it meets a newer one. Outcomes: `ok`;
@@ -192,6 +194,13 @@ export interface PurgeJobs {
   readonly type: 'purge';
   /** Jobs that were done after this revision stay. */
   readonly revision: number;
+}
+
+/** Lets droppable jobs expire early, the oldest first, within the bounds of a tick. */
+export interface DropJobs {
+  readonly type: 'drop';
+  /** Jobs that were done after this log time stay. The time of a job is rounded up to a minute. */
+  readonly doneMs: number;
 }
 
 /** The lingering handler of that take has ended. */

@@ -105,6 +105,8 @@ function validateMove(move: JobMove): Refusal | null {
       return names(move.owner);
     case 'tick':
       return times(move.wallMs);
+    case 'drop':
+      return times(move.doneMs);
     case 'report':
     case 'release':
     case 'purge':

@@ -1,6 +1,5 @@
 import {
   type Answer,
-  COMMANDS_LEVEL,
   type CommandPlace,
   ERRORS,
   type ErrorCode,
@@ -13,6 +12,7 @@ import {
   type Retry,
   SEAL_REFUSALS,
   sizeOf,
+  stepRowOf,
   validateOperation,
 } from '../../api/index.ts';
 import type { Call, GiveUpReason } from './call.ts';
@@ -120,7 +120,8 @@ export function excessOf(operation: Operation, limits: RequestLimits): ErrorResu
 
 /** The answer in place of an older member, if it could not decode the operation. */
 export function refusalOfJobs(operation: Operation): ErrorResult | null {
-  if (levelOf({ type: 'operation', session: null, operation }) < COMMANDS_LEVEL) return null;
+  if (levelOf({ type: 'operation', session: null, operation }) < stepRowOf({ type: 'jobs' }).level)
+    return null;
   return { type: 'error', code: 'INVALID_ARGUMENT', message: SEAL_REFUSALS.lowLevel, leader: null };
 }
 

@@ -15,12 +15,12 @@ export interface JobOptions {
   readonly group?: string;
   /**
    * How many jobs of the group may run at a time instead, up to 1,000, in all workers together.
-   * Give all jobs of a group the same number.
+   * The number of the group's newest `add` holds for all its jobs.
    */
   readonly groupConcurrency?: number;
   /**
    * The job starts no earlier than this. It may be negative or fractional. The producer's wall
-   * clock sets the time, and the leader's is compared with it. A group then needs
+   * clock sets the time, and the worker's is compared with it. A group then needs
    * `groupConcurrency`. Default: 0.
    */
   readonly delayMs?: number;

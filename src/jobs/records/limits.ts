@@ -6,7 +6,7 @@ export const QUEUE_LIMITS = {
   keepMs: 10 * 60_000,
   /** The same for an id that the caller has given, because webhooks repeat for hours. */
   givenIdKeepMs: 24 * 60 * 60_000,
-  /** Above this share of a quota, such an id gets `keepMs` too. `doctor` has the same bound. */
+  /** Below feature level 9, such an id gets `keepMs` too above this share of a quota. */
   givenIdQuotaShareMax: 0.5,
   /** Bytes of a job's data or result as JSON. */
   valueBytesMax: 256 * 1024,

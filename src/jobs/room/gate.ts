@@ -1,4 +1,4 @@
-import type { Usage } from '../../api/index.ts';
+import type { QuotaUsage } from '../../api/index.ts';
 import { usagesOf } from '../../client/internal.ts';
 import { backoffMs, sleep } from '../../io/index.ts';
 import { warn, withoutTimeout } from '../../work/index.ts';
@@ -27,7 +27,7 @@ interface Waiter {
 }
 
 /** A store without quotas, or one that does not report them. */
-const UNBOUNDED: Usage = { usedBytes: 0, limitBytes: Number.MAX_SAFE_INTEGER };
+const UNBOUNDED: QuotaUsage = { usedBytes: 0, limitBytes: Number.MAX_SAFE_INTEGER };
 
 /**
  * Admits the writes by which one worker adds data to one queue. With enough room, one read of the
@@ -70,10 +70,10 @@ export class Gate {
   }
 
   /** The usage of the quota that has the least room. */
-  async readUsage(): Promise<Usage> {
+  async readUsage(): Promise<QuotaUsage> {
     const { clerk, signal } = this.#context;
     const all = await usagesOf(clerk, this.#keys.root, withoutTimeout(signal));
-    const shareOf = ({ usedBytes, limitBytes }: Usage): number => usedBytes / limitBytes;
+    const shareOf = ({ usedBytes, limitBytes }: QuotaUsage): number => usedBytes / limitBytes;
     const isShort = all.some((each) => roomOf(each) < 0);
     const [usage = UNBOUNDED] = all.toSorted((a, b) =>
       isShort ? shareOf(b) - shareOf(a) : roomOf(a) - roomOf(b),
@@ -157,7 +157,7 @@ export class Gate {
   }
 
   /** True if the write passes after all. */
-  async #refuse(waiter: Waiter, usage: Usage): Promise<boolean> {
+  async #refuse(waiter: Waiter, usage: QuotaUsage): Promise<boolean> {
     const { clock, keys } = this.#context;
     if (!this.#hasWarned && clock.nowMs() - waiter.sinceMs >= LONG_WAIT_MS) {
       this.#hasWarned = true;
@@ -177,11 +177,11 @@ export class Gate {
 }
 
 /** True once a shortage is over. */
-export function hasAmpleRoom(usage: Usage): boolean {
+export function hasAmpleRoom(usage: QuotaUsage): boolean {
   return roomOf(usage) > 4 * WINDOW_SHARE * usage.limitBytes;
 }
 
 /** The bytes that fit before room is short; negative from then on. */
-function roomOf({ usedBytes, limitBytes }: Usage): number {
+function roomOf({ usedBytes, limitBytes }: QuotaUsage): number {
   return SHORT_SHARE * limitBytes - usedBytes;
 }

@@ -1,4 +1,4 @@
-import type { Usage } from '../../api/index.ts';
+import type { QuotaUsage } from '../../api/index.ts';
 import { byPrecedence, depthOf, type Foremost } from '../records/depth.ts';
 
 /*
@@ -75,7 +75,7 @@ export class RoomPolicy {
   }
 
   /** True if the write may go on without a look at other jobs. */
-  fits(asked: Asked, { usedBytes, limitBytes }: Usage): boolean {
+  fits(asked: Asked, { usedBytes, limitBytes }: QuotaUsage): boolean {
     // A later stage of a pipeline must wait, so that the first stage stops too.
     if (asked.isOffset && (depthOf(asked.key) === 0 || usedBytes >= limitBytes)) return true;
     const window = this.#windowOf(asked);
@@ -93,7 +93,7 @@ export class RoomPolicy {
   }
 
   /** True if a write that does not fit has no job to wait for. It needs `hasSeenWrites`. */
-  mayExceed(asked: Asked, usage: Usage, foremost: Foremost, nowMs: number): boolean {
+  mayExceed(asked: Asked, usage: QuotaUsage, foremost: Foremost, nowMs: number): boolean {
     const window = this.#windowOf(asked);
     const windowBytes = WINDOW_SHARE * usage.limitBytes;
     const isFull = usage.usedBytes + asked.bytes > FULL_SHARE * usage.limitBytes;

@@ -1,3 +1,4 @@
+import type { EndJob, Usage } from '../../api/index.ts';
 import type { Condition, Entry, WatchEvent } from '../../client/index.ts';
 import { eitherOf, untilChange, usagesOf } from '../../client/internal.ts';
 import { firstOf } from '../../lib/index.ts';
@@ -37,6 +38,8 @@ export function ownSettings(keys: Keys, changes: SettingsChanges): OwnSettings {
   return { changes, authors: new SettingAuthors(keys, changes), startRevision: null };
 }
 
+type Keeping = Pick<EndJob, 'state' | 'keepMs'>;
+
 interface Listener {
   readonly onChange: () => void;
   /** The error of such a task ends the worker. */
@@ -54,7 +57,7 @@ export class WorkerSettings {
   #entry: Entry | null = null;
   #readRevision = 0;
   /** Null until a job needs the default for given ids. */
-  #usage: { readonly atMs: number; readonly hasRoom: Promise<boolean> } | null = null;
+  #usage: { readonly atMs: number; readonly keeping: Promise<Keeping> } | null = null;
 
   constructor(context: Context, own: OwnSettings, listener: Listener) {
     this.#context = context;
@@ -141,22 +144,28 @@ export class WorkerSettings {
   }
 
   /** The time for which the id of this job stays taken after its completion. */
-  keepMsOf(job: StoredJob): number | Promise<number> {
+  keepingOf(job: StoredJob): Keeping | Promise<Keeping> {
     const chosenMs = chosenKeepMs(job, this.present);
-    if (chosenMs !== null || job.keepMs !== GIVEN_ID_KEEP) return chosenMs ?? QUEUE_LIMITS.keepMs;
-    return (this.#usage?.hasRoom ?? this.#readUsage()).then((hasRoom) =>
-      hasRoom ? QUEUE_LIMITS.givenIdKeepMs : QUEUE_LIMITS.keepMs,
-    );
+    if (chosenMs !== null || job.keepMs !== GIVEN_ID_KEEP)
+      return { state: 'done', keepMs: chosenMs ?? QUEUE_LIMITS.keepMs };
+    return this.#usage?.keeping ?? this.#readUsage();
   }
 
-  #readUsage(): Promise<boolean> {
+  #readUsage(): Promise<Keeping> {
     const { clerk, clock, keys, signal } = this.#context;
-    const shareMax = QUEUE_LIMITS.givenIdQuotaShareMax;
-    const hasRoom = usagesOf(clerk, keys.root, withoutTimeout(signal)).then((usages) =>
-      usages.every((each) => each.usedBytes <= shareMax * each.limitBytes),
-    );
-    this.#usage = { atMs: clock.nowMs(), hasRoom };
-    this.#listener.spawn(hasRoom);
-    return hasRoom;
+    const keeping = usagesOf(clerk, keys.root, withoutTimeout(signal)).then(keepingOfGivenIds);
+    this.#usage = { atMs: clock.nowMs(), keeping };
+    this.#listener.spawn(keeping);
+    return keeping;
   }
+}
+
+/** The default for an id that the caller has given, under these quotas. */
+export function keepingOfGivenIds(usages: readonly Usage[]): Keeping {
+  const { keepMs, givenIdKeepMs, givenIdQuotaShareMax: shareMax } = QUEUE_LIMITS;
+  if (usages.some(({ dropsJobs }) => dropsJobs))
+    return { state: 'droppable', keepMs: givenIdKeepMs };
+  // Below feature level 9, a day of ids could fill the quota.
+  const hasRoom = usages.every((each) => each.usedBytes <= shareMax * each.limitBytes);
+  return { state: 'done', keepMs: hasRoom ? givenIdKeepMs : keepMs };
 }

@@ -11,10 +11,10 @@ import {
   NO_LIMITS,
   type Permission,
   type Quota,
+  type QuotaUsage,
   ROOT_ROLE,
   type Role,
   type TokenOwner,
-  type Usage,
   type User,
 } from '../../api/index.ts';
 import { compareBytes, DecodeError, equalBytes, utf8Bytes, utf8String } from '../../lib/index.ts';
@@ -90,7 +90,7 @@ export class Auth {
     return this.#quotas.list;
   }
 
-  usagesOf(key: Uint8Array): Usage[] {
+  usagesOf(key: Uint8Array): QuotaUsage[] {
     return this.#quotas.usagesOf(key);
   }
 

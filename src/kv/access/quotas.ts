@@ -3,9 +3,9 @@ import {
   KvError,
   prefixRange,
   type Quota,
+  type QuotaUsage,
   quotaRefusal,
   type Txn,
-  type Usage,
   workerCommandOf,
 } from '../../api/index.ts';
 import { assert, ByteReader, ByteWriter, compareBytes, EMPTY_BYTES } from '../../lib/index.ts';
@@ -85,8 +85,8 @@ export class Quotas {
   }
 
   /** The quotas that cover a key. */
-  usagesOf(key: Uint8Array): Usage[] {
-    const usages: Usage[] = [];
+  usagesOf(key: Uint8Array): QuotaUsage[] {
+    const usages: QuotaUsage[] = [];
     for (let quota = this.#innermost(key); quota !== null; quota = quota.parent)
       usages.push({ usedBytes: quota.usedBytes, limitBytes: quota.limitBytes });
     return usages;

@@ -1,6 +1,6 @@
 import type { AddJob, JobMoveResult, RestoreJob } from '../../api/index.ts';
 import { bytesKey } from '../../lib/index.ts';
-import { enqueue } from './admission.ts';
+import { enqueue, enqueueWithLimit } from './admission.ts';
 import type { Job } from './job.ts';
 import type { Queue } from './queue.ts';
 import { roundedEnd } from './rate.ts';
@@ -25,7 +25,7 @@ export function add(queue: Queue, move: AddJob): JobMoveResult {
   }
   const job = newJob(queue, id, move);
   queue.note('pending', job);
-  enqueue(queue, job);
+  enqueueWithLimit(queue, job);
   return only('ok');
 }
 
@@ -122,7 +122,8 @@ function replace(queue: Queue, job: Job, move: AddJob): 'replaced' | 'otherGroup
   if (move.keepHistory !== 'unset') job.keepHistory = move.keepHistory;
   job.body = move.body;
   queue.setData(job, move.data);
-  enqueue(queue, job);
+  if (group === '') enqueue(queue, job);
+  else enqueueWithLimit(queue, job);
   return 'replaced';
 }
 

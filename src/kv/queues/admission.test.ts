@@ -26,6 +26,36 @@ test('an ordered group runs one job at a time, also across a delay', () => {
   expect(q.take()).toBe('b');
 });
 
+test("a group's newest add lowers or raises the limit of its whole backlog", () => {
+  q.addAll('a b c d e f g h', tenant);
+  expect(q.take()).toBe('a b');
+  q.addAll('i', { ...tenant, groupConcurrency: 6 });
+  expect([q.take(), q.job('h')?.groupConcurrency]).toEqual(['c d e f', 6]);
+  q.addAll('j', { ...tenant, groupConcurrency: 1 });
+  for (const id of 'abcde') q.on(id, 'end');
+  expect(q.take()).toBe('');
+  q.on('f', 'end');
+  expect(q.take()).toBe('g');
+});
+
+test('a group keeps its newest limit while all its jobs are delayed or failed', () => {
+  q.addAll('a b c', { ...tenant, groupConcurrency: 3 });
+  q.addAll('newest', { ...tenant, groupConcurrency: 1 });
+  q.on('a', 'requeue', { dueMs: 5 });
+  for (const id of 'bc') q.on(id, 'end', { state: 'failed' });
+  q.on('newest', 'end');
+  q.pass(0, 5);
+  for (const id of 'bc') q.on(id, 'requeue');
+  expect(q.take()).toBe('a');
+});
+
+test('at level 8, each job of a group has its own limit', () => {
+  q = new QueueScene(8);
+  q.addAll('a b c', tenant);
+  q.addAll('d', { ...tenant, groupConcurrency: 6 });
+  expect([q.take(), q.job('c')?.groupConcurrency]).toEqual(['a b', 2]);
+});
+
 test('a retried job waits for the running job of its group, and passes the younger ones', () => {
   q.addAll('a b c', ordered);
   q.take();
@@ -61,7 +91,8 @@ test('an urgent job takes the place of a ready one of its group, but of no runni
   expect(q.states('a b urgent also')).toBe('running waiting ready waiting');
 });
 
-test('a raised concurrency of a group takes effect', () => {
+test('at level 8, a raised concurrency of a group takes effect with its jobs', () => {
+  q = new QueueScene(8);
   q.addAll('a', { ...tenant, groupConcurrency: 1 });
   q.addAll('b', { ...tenant, groupConcurrency: 1 });
   q.addAll('c d e', { ...tenant, groupConcurrency: 3 });

@@ -1,4 +1,4 @@
-import { STOPPING_BYTE } from '../../api/index.ts';
+import { JOB_LIMITS, STOPPING_BYTE } from '../../api/index.ts';
 import { type Job, NO_NAMES } from './job.ts';
 import type { Queue } from './queue.ts';
 import { NEVER, sized } from './rows.ts';
@@ -25,14 +25,25 @@ export function enqueue(queue: Queue, job: Job): void {
   if (hadPlace) group.busy--;
   job.hasPlace = false;
   if (!job.isOrdered && isDelayed(queue, job)) queue.enlist(job, 'delayed');
-  else if (group.waiting === 0 && group.busy < placesFor(job)) admit(queue, job);
+  else if (group.waiting === 0 && group.busy < placesFor(queue, job)) admit(queue, job);
   else queue.enlist(job, 'waiting');
   if (hadPlace) fillGroup(queue, job.group, job);
   if (job.state === 'waiting' && job.priority > 0 && !job.isOrdered) displace(queue, job);
 }
 
-function placesFor(job: Job): number {
-  return Math.max(1, job.groupConcurrency);
+/** The same after an add, whose `groupConcurrency` then limits the job's whole group. */
+export function enqueueWithLimit(queue: Queue, job: Job): void {
+  if (job.groupConcurrency === 0 || !queue.context.rules().groupLimits) return enqueue(queue, job);
+  const group = queue.group(job.group);
+  const hasChanged = group.limit !== job.groupConcurrency;
+  group.limit = job.groupConcurrency;
+  enqueue(queue, job);
+  const free = Math.min(group.limit - group.busy, JOB_LIMITS.jobsMax);
+  if (hasChanged && free > 0) fillGroup(queue, job.group, job, free);
+}
+
+function placesFor(queue: Queue, job: Job): number {
+  return Math.max(1, queue.groupConcurrencyOf(job));
 }
 
 function isDelayed(queue: Queue, job: Job): boolean {
@@ -52,12 +63,16 @@ function admit(queue: Queue, job: Job): void {
 }
 
 /** `newcomer` has only just joined the line, and so has not waited. */
-function fillGroup(queue: Queue, name: string, newcomer: Job | null): void {
+function fillGroup(queue: Queue, name: string, newcomer: Job | null, most = ADMITTED_MAX): void {
   const group = queue.group(name);
-  const limit = Math.min(group.waiting, ADMITTED_MAX);
-  for (const { id } of queue.list('waiting').first({ scope: sized(name), limit })) {
+  const limit = Math.min(group.waiting, most);
+  for (const [at, { id }] of queue
+    .list('waiting')
+    .first({ scope: sized(name), limit })
+    .entries()) {
+    if (at >= ADMITTED_MAX && queue.context.tables.bytes >= JOB_LIMITS.tickBytes) return;
     const job = queue.job(id);
-    if (group.busy >= placesFor(job)) return;
+    if (group.busy >= placesFor(queue, job)) return;
     queue.unlist(job);
     job.isAhead ||= job !== newcomer;
     admit(queue, job);
@@ -81,7 +96,8 @@ function displace(queue: Queue, job: Job, priority = job.priority): void {
 
 /** A take has named this job. If it waits, it gets the place of any ready job of its group. */
 export function advance(queue: Queue, job: Job): void {
-  const mayStart = job.state === 'waiting' && queue.group(job.group).busy <= job.groupConcurrency;
+  if (job.state !== 'waiting') return;
+  const mayStart = queue.group(job.group).busy <= queue.groupConcurrencyOf(job);
   if (mayStart && !job.isOrdered) displace(queue, job, 0);
 }
 

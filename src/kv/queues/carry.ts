@@ -10,8 +10,9 @@ import {
   STOPPING_BYTE,
 } from '../../api/index.ts';
 import { assert, bytesKey, EMPTY_BYTES, type OrderedStore } from '../../lib/index.ts';
+import { LEVEL_MAX, rulesAt } from '../levels.ts';
 import { firstRootFrom } from './directory.ts';
-import { type Job, recordOf } from './job.ts';
+import type { Job } from './job.ts';
 import { Queue } from './queue.ts';
 import { bytesOfText, MeteredTables, type QueueTables } from './rows.ts';
 
@@ -117,10 +118,9 @@ function hasBegun(job: Job): boolean {
 
 function restoreOf(queue: Queue, job: Job): RestoreJob {
   assert(job.state !== null, 'a listed job has no row');
-  const { revision, state, lease, steps, lacksSteps, seq, after, ...fields } = recordOf(
+  const { revision, state, lease, steps, lacksSteps, seq, after, ...fields } = queue.recordOf(
     job,
     job.state,
-    queue.dataOf(job),
   );
   const holders = job.deduplication === '' ? null : queue.deduplication(job.deduplication);
   return {
@@ -139,7 +139,8 @@ function restoreOf(queue: Queue, job: Job): RestoreJob {
 function open({ rows, revision, logTimeMs: nowMs }: CarriedState, root: Uint8Array): Queue {
   const tables = new MeteredTables(readOnly(rows));
   const context = { tables, revision, nowMs, leaseLives: () => false, hasStepKey: () => false };
-  return new Queue({ ...context, compactRevision: revision, changesMax: 0 }, root);
+  const rules = () => rulesAt(LEVEL_MAX);
+  return new Queue({ ...context, rules, compactRevision: revision, changesMax: 0 }, root);
 }
 
 function readOnly(rows: CarriedState['rows']): QueueTables {

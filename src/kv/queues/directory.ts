@@ -9,11 +9,25 @@ import { be48, be48At, bytesOfText, NEVER, type QueueTables, Row, spanOf } from 
 const HEADS = 'h';
 const WORKERS = 'w';
 const TIMERS = { dueMs: 'd', endMs: 'e' } as const;
+const DROPPABLE = 'k';
 
 /** A wall time, and a log time. See `Head`. */
 export type QueueTimes = Readonly<Pick<Head, 'dueMs' | 'endMs'>>;
 
-export const NO_TIMES: QueueTimes = { dueMs: NEVER, endMs: NEVER };
+/** All times by which the queues are sorted. */
+export type SortedTimes = Readonly<Pick<Head, 'dueMs' | 'endMs' | 'doneMs'>>;
+
+export const NO_TIMES: SortedTimes = { dueMs: NEVER, endMs: NEVER, doneMs: NEVER };
+
+export interface DroppableQueue {
+  readonly root: Uint8Array;
+  /** See `Head.doneMs`. */
+  readonly doneMs: number;
+}
+
+export function timesOf({ dueMs, endMs, doneMs }: Head): SortedTimes {
+  return { dueMs, endMs, doneMs };
+}
 
 export function headRowOf(tables: QueueTables, root: string): Row {
   return new Row(tables, 'queues', HEADS + root);
@@ -68,18 +82,29 @@ export function queueOfWorker(tables: QueueTables, worker: string): Uint8Array |
 // ── timers ─────────────────────────────────────────────────────────────────────────────────────
 
 /** Keeps the queues sorted by each of their times. */
-export function moveTimers(tables: QueueTables, root: string, from: QueueTimes, to: QueueTimes) {
+export function moveTimers(tables: QueueTables, root: string, from: SortedTimes, to: SortedTimes) {
+  if (from.doneMs !== to.doneMs) moveRow(tables, DROPPABLE, root, from.doneMs, to.doneMs);
   if (from.dueMs === to.dueMs && from.endMs === to.endMs) return;
   const firsts = new ByteWriter();
   for (const time of ['dueMs', 'endMs'] as const) {
-    const keyAt = (ms: number): Uint8Array => bytesOfText(TIMERS[time] + be48(ms) + root);
-    if (from[time] < NEVER) tables.remove('queues', keyAt(from[time]), EMPTY_BYTES);
-    if (to[time] < NEVER) tables.put('queues', keyAt(to[time]), EMPTY_BYTES, null);
+    moveRow(tables, TIMERS[time], root, from[time], to[time]);
     const [first] = tables.range('queues', spanOf(TIMERS[time]));
     firsts.varint(first === undefined ? NEVER : be48At(bytesKey(first.key), 1));
   }
   // Each member asks after each entry, and one lookup costs less than two cursors.
   tables.put('counters', QUEUE_TIMES_KEY, firsts.view(), tables.get('counters', QUEUE_TIMES_KEY));
+}
+
+function moveRow(tables: QueueTables, kind: string, root: string, fromMs: number, toMs: number) {
+  const keyAt = (ms: number): Uint8Array => bytesOfText(kind + be48(ms) + root);
+  if (fromMs < NEVER) tables.remove('queues', keyAt(fromMs), EMPTY_BYTES);
+  if (toMs < NEVER) tables.put('queues', keyAt(toMs), EMPTY_BYTES, null);
+}
+
+/** The queues that may have droppable jobs, by the age of their oldest one. */
+export function* droppableQueues(tables: QueueTables): Generator<DroppableQueue> {
+  for (const { key } of tables.range('queues', spanOf(DROPPABLE)))
+    yield { root: key.slice(7), doneMs: be48At(bytesKey(key), 1) };
 }
 
 /** The earliest times of all queues, each infinite for none. Null if no queue has any. */
@@ -93,13 +118,20 @@ export function firstQueueTimes(tables: QueueTables): QueueTimes | null {
 }
 
 /** The roots of the queues that need a tick at these times, at most `limit` for each time. */
-export function dueQueues(tables: QueueTables, now: QueueTimes, limit: number): Uint8Array[] {
+export function dueQueues(
+  tables: QueueTables,
+  now: QueueTimes,
+  limit: number,
+  except?: ReadonlySet<string>,
+): Uint8Array[] {
   const roots = new Set<string>();
   for (const time of ['dueMs', 'endMs'] as const) {
     let left = limit;
     for (const { key } of tables.range('queues', spanOf(TIMERS[time]))) {
       const text = bytesKey(key);
-      if (left-- === 0 || be48At(text, 1) > now[time]) break;
+      if (left === 0 || be48At(text, 1) > now[time]) break;
+      if (except?.has(text.slice(7))) continue;
+      left--;
       roots.add(text.slice(7));
     }
   }

@@ -1,4 +1,5 @@
 import type { EndJob, JobMoveResult, ReleaseJob, ReportJob, RequeueJob } from '../../api/index.ts';
+import { JOB_LIMITS } from '../../api/index.ts';
 import { bytesKey, EMPTY_BYTES } from '../../lib/index.ts';
 import { pendingOf } from './add.ts';
 import { endLingering, enqueue, linger, stoppingIdOf, vacate } from './admission.ts';
@@ -77,10 +78,11 @@ function takeKeyBack(queue: Queue, job: Job, isForced: boolean): boolean {
 
 export function end(queue: Queue, move: EndJob): JobMoveResult {
   const job = jobAt(queue, move);
+  const state = move.state === 'droppable' ? 'done' : move.state;
   const hasEnded = job?.state === 'done' || job?.state === 'failed';
   if (job === null || (hasEnded && move.state !== 'removed')) return only('stale');
   // Most jobs complete in their first run, and a search for their steps would cost a cursor.
-  const isOnlyRun = move.state === 'done' && job.state === 'running' && job.takes === 1;
+  const isOnlyRun = state === 'done' && job.state === 'running' && job.takes === 1;
   const mayHaveSteps = move.hasSteps || job.events > 0 || (job.takes > 0 && !isOnlyRun);
   if (move.state !== 'failed' && mayHaveSteps) dropSteps(queue, job);
   linger(queue, job, move.lingerMs);
@@ -89,15 +91,18 @@ export function end(queue: Queue, move: EndJob): JobMoveResult {
   storeTexts(job, move);
   job.dueMs = 0;
   job.awaits = NO_NAMES;
-  queue.note(move.state, job);
+  queue.note(state, job);
   if (move.state === 'removed') queue.setData(job, EMPTY_BYTES);
   else if (move.state === 'failed') queue.enlist(job, 'failed');
   else keepDone(queue, job, move);
   return only('ok');
 }
 
-function keepDone(queue: Queue, job: Job, { keepMs, keepsData }: EndJob): void {
-  job.endMs = roundedEnd(queue.context.nowMs, keepMs);
+function keepDone(queue: Queue, job: Job, { state, keepMs, keepsData }: EndJob): void {
+  const { nowMs } = queue.context;
+  job.endMs = roundedEnd(nowMs, keepMs);
+  const { dropUnitMs } = JOB_LIMITS;
+  if (state === 'droppable') job.doneMs = (Math.floor(nowMs / dropUnitMs) + 1) * dropUnitMs;
   job.deduplication = '';
   job.takes = 0;
   job.events = 0;

@@ -25,6 +25,8 @@ export class Head {
   dueMs = NEVER;
   /** No other upkeep is due before this log time. */
   endMs = NEVER;
+  /** No droppable job was done before this log time. */
+  doneMs = NEVER;
   /** The log time at which an empty queue begins to remove itself; 0 for any other queue. */
   idleMs = 0;
   /** Its journal says so. */
@@ -75,8 +77,9 @@ export class Head {
     this.ratePerMs = reader.varint();
     for (const list of JOB_LISTS) this.counts[list] = reader.varint();
     while (reader.remaining > 0) {
-      const [untilMs, revision, count] = [reader.varint(), reader.varint(), reader.varint()];
-      this.starts.push({ untilMs, revision, count });
+      const ms = reader.varint();
+      if (reader.remaining === 0) this.doneMs = ms;
+      else this.starts.push({ untilMs: ms, revision: reader.varint(), count: reader.varint() });
     }
   }
 
@@ -102,6 +105,7 @@ export class Head {
     for (const list of JOB_LISTS) writer.varint(this.counts[list]);
     for (const { untilMs, revision, count } of this.starts)
       for (const each of [untilMs, revision, count]) writer.varint(each);
+    if (this.doneMs < NEVER) writer.varint(this.doneMs);
     return briefCopy(writer.view());
   }
 }

@@ -2,7 +2,7 @@ import { JOB_STATES, type JobRecord, type JobRecordState, KEEP_HISTORY } from '.
 import { ByteReader, ByteWriter, briefCopy, bytesKey, EMPTY_BYTES } from '../../lib/index.ts';
 import { bytesOfText, leaseOfText, type Row } from './rows.ts';
 
-const [IS_AHEAD, HAS_BEGUN, HAS_PLACE, HAS_DATA_APART] = [1, 2, 4, 8];
+const [IS_AHEAD, HAS_BEGUN, HAS_PLACE, HAS_DATA_APART, KEEPS_GROUP] = [1, 2, 4, 8, 16];
 export const NO_NAMES: readonly Uint8Array[] = [];
 const WRITER = new ByteWriter();
 
@@ -25,10 +25,14 @@ export class Job {
   hasPlace = false;
   /** Its data have a row of their own, so that its moves do not copy them. */
   hasDataApart = false;
+  /** It counts among the absent jobs of its group. */
+  keepsGroup = false;
   priority = 0;
   dueMs = 0;
   /** The log time at which a done job, a lingering handler or an offer ends; otherwise 0. */
   endMs = 0;
+  /** The log time of its end, rounded up, if it is done and droppable; otherwise 0. */
+  doneMs = 0;
   takes = 0;
   losses = 0;
   /** The events that count towards its limit, plus 1 once it has any event. */
@@ -64,7 +68,10 @@ export class Job {
     const writer = WRITER;
     writer.clear();
     writer.u8(JOB_STATES.indexOf(this.state));
-    const place = (this.isAhead ? IS_AHEAD : 0) | (this.hasPlace ? HAS_PLACE : 0);
+    const place =
+      (this.isAhead ? IS_AHEAD : 0) |
+      (this.hasPlace ? HAS_PLACE : 0) |
+      (this.keepsGroup ? KEEPS_GROUP : 0);
     writer.u8(place | (this.hasBegun ? HAS_BEGUN : 0) | (this.hasDataApart ? HAS_DATA_APART : 0));
     writer.u8(KEEP_HISTORY.indexOf(this.keepHistory));
     writer.varint(this.revision);
@@ -88,6 +95,7 @@ export class Job {
     writer.bytes(this.status);
     writer.bytes(this.body);
     writer.bytes(this.data);
+    if (this.doneMs > 0) writer.varint(this.doneMs);
     return briefCopy(writer.view());
   }
 
@@ -98,6 +106,7 @@ export class Job {
     this.hasBegun = (flags & HAS_BEGUN) !== 0;
     this.hasPlace = (flags & HAS_PLACE) !== 0;
     this.hasDataApart = (flags & HAS_DATA_APART) !== 0;
+    this.keepsGroup = (flags & KEEPS_GROUP) !== 0;
     this.keepHistory = KEEP_HISTORY[reader.u8()] ?? 'unset';
     this.revision = reader.varint();
     this.seq = reader.varint();
@@ -120,6 +129,7 @@ export class Job {
     this.status = readBytes(reader);
     this.body = readBytes(reader);
     this.data = readBytes(reader);
+    if (reader.remaining > 0) this.doneMs = reader.varint();
   }
 }
 

@@ -7,7 +7,7 @@ import { reclaim } from './reclaim.ts';
 import { only } from './results.ts';
 import { send } from './send.ts';
 import { book, take } from './take.ts';
-import { purge, tick } from './upkeep.ts';
+import { drop, purge, tick } from './upkeep.ts';
 
 /** Runs a valid move. It never throws: a move that does not apply says so in its outcome. */
 export function executeMove(queue: Queue, move: JobMove): JobMoveResult {
@@ -36,6 +36,8 @@ export function executeMove(queue: Queue, move: JobMove): JobMoveResult {
       return tick(queue, move);
     case 'purge':
       return purge(queue, move);
+    case 'drop':
+      return drop(queue, move);
     case 'restore':
       return restore(queue, move);
     case 'reclaim':

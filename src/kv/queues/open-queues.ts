@@ -1,6 +1,7 @@
 import {
   checkpointsOf,
   JOB_LIMITS,
+  type JobMove,
   type JobStepRow,
   type JobsResult,
   type JobsStep,
@@ -12,6 +13,7 @@ import {
   type ReadJobsResult,
 } from '../../api/index.ts';
 import { briefConcat, briefCopy, bytesKey, utf8String, type Work } from '../../lib/index.ts';
+import { type Rules, rulesAt } from '../levels.ts';
 import type { Mvcc } from '../mvcc.ts';
 import { readChangeId } from '../rows.ts';
 import { closeIfIdle } from './closing.ts';
@@ -23,6 +25,8 @@ import { Queue, type QueueContext } from './queue.ts';
 import { jobNamed, readJobs } from './read.ts';
 import { bytesOfText, MeteredTables, textOfLease } from './rows.ts';
 import { loseWorker } from './upkeep.ts';
+
+const BULK_MOVES: readonly JobMove['type'][] = ['tick', 'reclaim', 'purge', 'drop'];
 
 /**
  * The queues that one transaction uses. Its steps share their rows in memory, and `close` writes
@@ -63,7 +67,7 @@ export class OpenQueues {
       if (move.type === 'add' && move.isStrict && result.outcome === 'otherGroup')
         throw otherGroup(result.id);
       for (const job of result.jobs) this.#mvcc.spendBytes(bytesOfRecord(job));
-      const isBulk = move.type === 'tick' || move.type === 'reclaim' || move.type === 'purge';
+      const isBulk = BULK_MOVES.includes(move.type);
       this.#count(isBulk ? JOB_LIMITS.jobsMax : result.jobs.length);
       if (queue.journalBytes > JOB_LIMITS.journalBytesMax) throw tooMuch();
       if (queue.changesLeft < 0) throw tooManyChanges(this.#context);
@@ -204,7 +208,9 @@ export function* endWorker(mvcc: Mvcc, lease: bigint): Work<void> {
 }
 
 function contextOf(mvcc: Mvcc): QueueContext {
+  let rules: Rules | undefined;
   return {
+    rules: () => (rules ??= rulesAt(mvcc.level)),
     tables: new MeteredTables(mvcc.tables),
     revision: mvcc.revision + 1,
     compactRevision: mvcc.compactRevision,

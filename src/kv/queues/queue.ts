@@ -6,10 +6,18 @@ import {
   JournalWriter,
 } from '../../api/index.ts';
 import { assert, bytesKey, EMPTY_BYTES } from '../../lib/index.ts';
+import type { Rules } from '../levels.ts';
 import { type DeletedQueue, findDeleted } from './deleted.ts';
-import { headRowOf, moveTimers, NO_TIMES, newQueueNumber, type QueueTimes } from './directory.ts';
+import {
+  headRowOf,
+  moveTimers,
+  NO_TIMES,
+  newQueueNumber,
+  type SortedTimes,
+  timesOf,
+} from './directory.ts';
 import { Head } from './head.ts';
-import { Job, type OpenRecord } from './job.ts';
+import { Job, type OpenRecord, recordOf } from './job.ts';
 import { List } from './lists.ts';
 import { Deduplication, Group } from './records.ts';
 import { be48, type MeteredTables, NEVER, Row, sized } from './rows.ts';
@@ -21,9 +29,9 @@ const LAST_RANK = JOB_LIMITS.priorityMax + 1;
 
 /**
  * The lists beside those of the states. `placed` has the ready jobs of each group with a
- * concurrency. `ending` has the offers and the lingering handlers.
+ * concurrency. `ending` has the offers and the lingering handlers. `droppable` has some done jobs.
  */
-type ListName = JobList | 'placed' | 'ending';
+type ListName = JobList | 'placed' | 'ending' | 'droppable';
 
 /** The letter that follows the queue's number in a key. */
 const KINDS = {
@@ -37,6 +45,7 @@ const KINDS = {
   failed: 'f',
   placed: 'p',
   ending: 'e',
+  droppable: 'k',
   group: 'G',
   deduplication: 'K',
   lostWorker: 'L',
@@ -50,6 +59,7 @@ export interface QueueContext {
   /** The revision that the command's changes get. */
   readonly revision: number;
   readonly compactRevision: number;
+  readonly rules: () => Rules;
   /** Log time. */
   readonly nowMs: number;
   /** The lines of one queue's journal. */
@@ -79,7 +89,7 @@ export class Queue {
   /** The taken jobs that may have steps. */
   readonly awaitingSteps: OpenRecord[] = [];
   readonly #headRow: Row;
-  #timesBefore: QueueTimes;
+  #timesBefore: SortedTimes;
   #prefix: string;
   #isChanged = false;
   readonly #jobs = new Map<string, Job>();
@@ -98,7 +108,7 @@ export class Queue {
     this.rootText = bytesKey(root);
     this.#headRow = headRowOf(context.tables, this.rootText);
     this.head = head ?? new Head(this.#headRow.value);
-    this.#timesBefore = { dueMs: this.head.dueMs, endMs: this.head.endMs };
+    this.#timesBefore = timesOf(this.head);
     this.#prefix = be48(this.head.number);
   }
 
@@ -165,6 +175,20 @@ export class Queue {
     return this.#open(this.#groups, name, () => new Group(this.row('group', name)));
   }
 
+  /** The limit of a job's group, by its newest add; 0 for an ordered job or one without a group. */
+  groupConcurrencyOf({ group, groupConcurrency }: Job): number {
+    if (groupConcurrency === 0) return 0;
+    const load = (): Group => new Group(this.row('group', group));
+    return this.#groups.getOrInsertComputed(group, load).limit || groupConcurrency;
+  }
+
+  /** The job as a caller gets it. */
+  recordOf(job: Job, state: JobRecordState, data = this.dataOf(job)): OpenRecord {
+    const record = recordOf(job, state, data);
+    record.groupConcurrency = this.groupConcurrencyOf(job);
+    return record;
+  }
+
   deduplication(key: string): Deduplication {
     return this.#open(this.#keys, key, () => new Deduplication(this.row('deduplication', key)));
   }
@@ -212,6 +236,7 @@ export class Queue {
   unlist(job: Job): void {
     this.#place(job, undefined);
     job.state = null;
+    job.keepsGroup = false;
   }
 
   /** Gives an unlisted job its state, and the command's revision. */
@@ -219,9 +244,12 @@ export class Queue {
     job.state = state;
     job.revision = this.context.revision;
     job.turn = state === 'ready' && job.isAhead ? this.head.nextTurn++ : 0;
+    const isAbsent = job.groupConcurrency > 0 && (state === 'delayed' || state === 'failed');
+    job.keepsGroup = isAbsent && this.context.rules().groupLimits;
     this.#place(job, job.id);
     const { head } = this;
     if (job.endMs > 0) head.endMs = Math.min(head.endMs, job.endMs);
+    if (job.doneMs > 0) head.doneMs = Math.min(head.doneMs, job.doneMs);
     if (state === 'delayed' && job.dueMs > 0) head.dueMs = Math.min(head.dueMs, job.dueMs);
   }
 
@@ -248,6 +276,8 @@ export class Queue {
     this.head.counts[name] += by;
     this.hasMoved = true;
     this.change(job);
+    if (job.keepsGroup) this.group(job.group).absent += by;
+    if (job.doneMs > 0) this.list('droppable').set('', job.doneMs, seq, id);
     if (state === 'ready') {
       list.set('', rank, job.isAhead ? job.turn : seq, id);
       if (job.groupConcurrency > 0) this.list('placed').set(sized(job.group), rank, seq, id);
@@ -314,7 +344,7 @@ export class Queue {
     this.head.bytes += bytes;
     this.#headRow.store(this.head.encode());
     moveTimers(this.context.tables, this.rootText, this.#timesBefore, this.head);
-    this.#timesBefore = { dueMs: this.head.dueMs, endMs: this.head.endMs };
+    this.#timesBefore = timesOf(this.head);
     return bytes;
   }
 

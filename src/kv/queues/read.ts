@@ -11,7 +11,7 @@ import {
 import { bytesKey, EMPTY_BYTES } from '../../lib/index.ts';
 import { isReplaceable, lastPendingOf } from './add.ts';
 import { Head } from './head.ts';
-import { bytesOfRecord, Job, recordOf } from './job.ts';
+import { bytesOfRecord, Job } from './job.ts';
 import type { Queue } from './queue.ts';
 import { be48, bytesOfText, sized } from './rows.ts';
 import { inTurn } from './take.ts';
@@ -76,7 +76,11 @@ function shownOf(queue: Queue, job: Job, { statusOnly, isBrief }: ReadJobs): Job
   const { id, row, key, state, revision, status, deduplication } = job;
   if (state === null) return null;
   const shown = statusOnly ? Object.assign(new Job(id, row, null), { key, revision, status }) : job;
-  const record = recordOf(shown, state, statusOnly || isBrief ? EMPTY_BYTES : queue.dataOf(job));
+  const record = queue.recordOf(
+    shown,
+    state,
+    statusOnly || isBrief ? EMPTY_BYTES : queue.dataOf(job),
+  );
   if (isBrief) Object.assign(record, { status: EMPTY_BYTES, body: EMPTY_BYTES });
   const holders = statusOnly || deduplication === '' ? null : queue.deduplication(deduplication);
   if (holders?.next === id) record.after = bytesOfText(holders.first);

@@ -61,7 +61,7 @@ function moveWithKey(from: Queue, to: Queue, job: Job, dropped: JobRecord[]): vo
     const { state, takes, events, endMs } = each;
     if (state === null) continue;
     const { outcome } = restore(to, {
-      ...{ ...MOVES.restore, ...recordOf(each, state, from.dataOf(each)), holdsKey },
+      ...{ ...MOVES.restore, ...from.recordOf(each, state), holdsKey },
       state: state === 'done' || state === 'failed' ? state : 'pending',
       hasBegun: each.hasBegun || state === 'running',
       isAhead: each.isAhead,

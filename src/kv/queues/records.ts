@@ -11,6 +11,10 @@ export class Group {
   /** Its jobs and lingering handlers that have a place. */
   busy = 0;
   waiting = 0;
+  /** The `groupConcurrency` of its newest add that had one. With 0, each job has its own. */
+  limit = 0;
+  /** Its delayed and failed jobs that keep this row for that limit. See `Job.keepsGroup`. */
+  absent = 0;
 
   constructor(row: Row) {
     this.row = row;
@@ -18,13 +22,20 @@ export class Group {
     const reader = new ByteReader(row.value);
     this.busy = reader.varint();
     this.waiting = reader.varint();
+    if (reader.remaining === 0) return;
+    this.limit = reader.varint();
+    this.absent = reader.varint();
   }
 
   encode(): Uint8Array | null {
-    if (this.busy + this.waiting === 0) return null;
+    if (this.busy + this.waiting + this.absent === 0) return null;
     WRITER.clear();
     WRITER.varint(this.busy);
     WRITER.varint(this.waiting);
+    if (this.limit + this.absent > 0) {
+      WRITER.varint(this.limit);
+      WRITER.varint(this.absent);
+    }
     return briefCopy(WRITER.view());
   }
 }

@@ -3,7 +3,7 @@ import { bytesKey, EMPTY_BYTES } from '../../lib/index.ts';
 import { advance } from './admission.ts';
 import { workerRowOf } from './directory.ts';
 import type { Head } from './head.ts';
-import { bytesOfRecord, recordOf } from './job.ts';
+import { bytesOfRecord } from './job.ts';
 import type { Listed } from './lists.ts';
 import type { Queue } from './queue.ts';
 import { countStarts, freeStarts, rateWaitMs } from './rate.ts';
@@ -100,7 +100,7 @@ function takeJobs(queue: Queue, move: TakeJobs, count: number): JobRecord[] {
     job.takes++;
     queue.enlist(job, 'running');
     queue.note('running', job);
-    const record = recordOf(job, 'running', queue.dataOf(job));
+    const record = queue.recordOf(job, 'running');
     if (job.takes > 1 || job.events > 0) queue.awaitingSteps.push(record);
     bytes += bytesOfRecord(record);
     jobs.push(record);

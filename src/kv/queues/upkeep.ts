@@ -1,4 +1,10 @@
-import { JOB_LIMITS, type JobMoveResult, type PurgeJobs, type TickQueue } from '../../api/index.ts';
+import {
+  type DropJobs,
+  JOB_LIMITS,
+  type JobMoveResult,
+  type PurgeJobs,
+  type TickQueue,
+} from '../../api/index.ts';
 import { bytesKey, EMPTY_BYTES } from '../../lib/index.ts';
 import { endLingering, enqueue } from './admission.ts';
 import { workerRowOf } from './directory.ts';
@@ -12,7 +18,7 @@ import { NEVER, spanOf } from './rows.ts';
 /*
  * The moves that no client asks for. A tick does a bounded part of them, the most urgent first, and
  * leaves the queue's times at the next ones. So the leader ticks again if some are left.
- * A purge is an early expiry, within the same bounds.
+ * A purge and a drop are early expiries, within the same bounds.
  */
 
 /** Notes the end of a worker's lease. The next ticks return its jobs. */
@@ -43,12 +49,24 @@ export function tick(queue: Queue, { wallMs }: TickQueue): JobMoveResult {
     enqueue(queue, job);
   });
   upkeep.each('done', { rankMax: context.nowMs }, (job) => removeDone(queue, job, 'expired'));
-  const firstOf = (list: 'delayed' | 'ending' | 'done'): number =>
-    queue.list(list).first({ limit: 1 })[0]?.rank ?? NEVER;
-  head.dueMs = head.isDormant ? NEVER : firstOf('delayed');
-  head.endMs = hasLostWorker ? 0 : Math.min(firstOf('ending'), firstOf('done'));
+  head.dueMs = head.isDormant ? NEVER : firstOf(queue, 'delayed');
+  head.endMs = hasLostWorker ? 0 : Math.min(firstOf(queue, 'ending'), firstOf(queue, 'done'));
+  if (head.doneMs < NEVER) head.doneMs = firstOf(queue, 'droppable');
   queue.touch();
   return only('ok');
+}
+
+export function drop(queue: Queue, { doneMs }: DropJobs): JobMoveResult {
+  if (!queue.exists) return only('ok');
+  const expire = (job: Job): void => removeDone(queue, job, 'expired');
+  new Upkeep(queue).each('droppable', { rankMax: doneMs }, expire);
+  queue.head.doneMs = firstOf(queue, 'droppable');
+  queue.touch();
+  return only('ok');
+}
+
+function firstOf(queue: Queue, list: 'delayed' | 'ending' | 'done' | 'droppable'): number {
+  return queue.list(list).first({ limit: 1 })[0]?.rank ?? NEVER;
 }
 
 export function purge(queue: Queue, { revision }: PurgeJobs): JobMoveResult {
@@ -91,7 +109,10 @@ class Upkeep {
   }
 
   get #hasRoom(): boolean {
-    return this.#queue.context.tables.bytes < this.#endBytes && this.#queue.changesLeft > 0;
+    const { context, changesLeft, journalBytes } = this.#queue;
+    // A line may be much longer than its job's row, because JSON escapes the id.
+    if (journalBytes >= JOB_LIMITS.tickBytes && context.rules().shortJournals) return false;
+    return context.tables.bytes < this.#endBytes && changesLeft > 0;
   }
 
   /** Moves the first jobs of a list. False if the budget has run out. */
@@ -101,7 +122,8 @@ class Upkeep {
     move: (job: Job) => void,
   ): boolean {
     // Each done job takes a line of the journal.
-    const most = list === 'done' ? Math.min(this.#jobs, this.#queue.changesLeft) : this.#jobs;
+    const isDone = list === 'done' || list === 'droppable';
+    const most = isDone ? Math.min(this.#jobs, this.#queue.changesLeft) : this.#jobs;
     const limit = this.#hasRoom ? most : 0;
     for (const { id } of this.#queue.list(list).first({ ...query, limit })) {
       if (!this.#hasRoom) break;

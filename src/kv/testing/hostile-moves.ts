@@ -62,6 +62,7 @@ export class HostileMoves {
       },
       reclaim: () => ({ type: 'reclaim', owner: this.#name() }),
       purge: () => ({ type: 'purge', revision: fence.revision }),
+      drop: () => ({ type: 'drop', doneMs: this.#time() }),
       book: () => ({ type: 'book' }),
       limit: () => {
         const rateJobs = ratePerMs === 0 ? 0 : 1 + this.#prng.below(5);

@@ -10,6 +10,7 @@ import { StateView } from '../../kv/index.ts';
 import { DelayedWrites } from './delayed-writes.ts';
 import { EarlyFlush } from './early-flush.ts';
 import { type Footprint, footprintAdvice, footprintOf } from './footprint.ts';
+import { JobDrops } from './job-drops.ts';
 import { hasReserve, isOutOfQuota, mustWait } from './plan-space.ts';
 import { QueueTicks } from './queue-ticks.ts';
 import { decoded, needsQuota } from './quota.ts';
@@ -43,6 +44,7 @@ export class Housekeeping {
   readonly #tasks: Tasks<'step' | 'leases'>;
   readonly #earlyFlush: EarlyFlush;
   readonly #queueTicks: QueueTicks;
+  readonly #jobDrops: JobDrops;
   /** Steps that this member has proposed since the state last had none to do. */
   #steps = 0;
 
@@ -58,6 +60,12 @@ export class Housekeeping {
     this.space = new Space({
       ...parts,
       compact: (revision, done) => this.#run({ type: 'compact', revision }, done),
+    });
+    this.#jobDrops = new JobDrops({
+      ...parts,
+      machine: () => parts.state.machine,
+      storeUsage: () => this.space.usage(),
+      run: (operation, done) => this.#run(operation, done),
     });
     this.delayed = new DelayedWrites({
       clock: parts.clock,
@@ -107,11 +115,13 @@ export class Housekeeping {
   afterApply(): void {
     this.#look();
     this.#queueTicks.look();
+    this.#jobDrops.look();
   }
 
   close(): void {
     for (const part of [this.#tasks, this.space, this.delayed, this.#earlyFlush]) part.close();
     this.#queueTicks.close();
+    this.#jobDrops.close();
   }
 
   #look(): void {

@@ -1,7 +1,8 @@
 import { beforeEach, expect, test } from 'vitest';
 import { JOB_LIMITS, type Operation } from '../../api/index.ts';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
-import { QueueScene } from '../../kv/testing/queue-scene.ts';
+import { string, text, txn } from '../../kv/testing/harness.ts';
+import { jobs, move, QueueScene, WORKER } from '../../kv/testing/queue-scene.ts';
 import { QueueTicks } from './queue-ticks.ts';
 
 const HOUR_MS = 3_600_000;
@@ -12,13 +13,15 @@ let ticks: QueueTicks;
 let sent: Operation['type'][];
 /** If set, the ticks wait here, as in the log. */
 let inLog: (() => void)[] | null;
+/** The ticks of queues whose root begins so are refused. */
+let refusedRoot: string | null;
 let [leads, refuses, wallAheadMs] = [true, false, 0];
 
 const wallMs = (): number => clock.wallMs() + wallAheadMs;
 
 beforeEach(() => {
   [clock, q, sent] = [new ManualClock(), new QueueScene(), []];
-  [leads, refuses, wallAheadMs, inLog] = [true, false, 0, null];
+  [leads, refuses, wallAheadMs, inLog, refusedRoot] = [true, false, 0, null, null];
   const startMs = q.timeMs - clock.nowMs();
   const logTimeMs = (): number => startMs + clock.nowMs();
   ticks = new QueueTicks({
@@ -33,9 +36,12 @@ beforeEach(() => {
     run(operation, done) {
       sent.push(operation.type);
       q.timeMs = logTimeMs();
-      if (!refuses) q.run(operation);
-      if (inLog === null) done(!refuses);
-      else inLog.push(() => done(!refuses));
+      const step = operation.type === 'txn' ? operation.success[0] : undefined;
+      const root = step?.type === 'jobs' ? string(step.root) : '';
+      const runs = !refuses && (refusedRoot === null || !root.startsWith(refusedRoot));
+      if (runs) q.run(operation);
+      if (inLog === null) done(runs);
+      else inLog.push(() => done(runs));
     },
   });
 });
@@ -99,4 +105,29 @@ test('a backlog of upkeep gets several ticks in one round, and other upkeep gets
   };
   expect([round(100), round(1), round(1), q.counts()]).toEqual([1, 8, 8, { delayed: 1 }]);
   expect([round(500), q.counts()]).toEqual([1, { ready: 1 }]);
+});
+
+test('queues whose ticks are refused hold up no other queue, and get their turn again', () => {
+  for (let at = 0; at < 40; at++)
+    q.run(txn([], [{ ...jobs(move('add', { id: 'a', dueMs: 1 })), root: text(`bad/${at}/`) }]));
+  refusedRoot = 'bad/';
+  q.addAll('a', { dueMs: 2 });
+  ticks.look();
+  clock.advance(10);
+  expect([q.states('a'), sent.length]).toEqual(['ready', 41]);
+  clock.advance(1_000);
+  expect(sent.length).toBeLessThan(250);
+  refusedRoot = null;
+  clock.advance(210);
+  expect(q.machine.dueQueues({ dueMs: wallMs(), endMs: 0 }, 1)).toEqual([]);
+});
+
+test('a tick ends before its journal is too long, and the next ones do the rest', () => {
+  const ids = Array.from({ length: 90 }, (_, at) => `${at}`.padEnd(4_096, '"'));
+  q.moves(...ids.map((id) => move('add', { id })));
+  for (const { id, revision } of q.taken().slice(-2))
+    q.do('report', { id: string(id), revision, status: '1'.repeat(1_020_000) });
+  q.run({ type: 'leaseRevoke', lease: WORKER });
+  q.pass(0);
+  expect(q.counts()).toEqual({ ahead: 90 });
 });

@@ -1,11 +1,11 @@
-import type { Operation } from '../../api/index.ts';
+import type { JobMove, Operation } from '../../api/index.ts';
 import type { Clock, Timer } from '../../io/index.ts';
 import { type KvStateMachine, nextMarkMs } from '../../kv/index.ts';
 import { bytesKey } from '../../lib/index.ts';
 
 /** The wall clock may jump, so no timer is longer. */
 const LOOK_MS_MAX = 1_000;
-/** The pause after a refusal, such as that of a full store. */
+/** A queue's pause after a refusal, such as that of a full store. */
 const REFUSED_PAUSE_MS = 200;
 /** The queues that get a tick at once. Each tick may move a thousand jobs. */
 const QUEUES_MAX = 16;
@@ -28,8 +28,11 @@ export interface QueueTickParts {
 export class QueueTicks {
   readonly #parts: QueueTickParts;
   #timer: { readonly atMs: number; readonly timer: Timer } | null = null;
-  /** True while ticks are in the log, or during the pause after a refusal. */
+  /** True while ticks are in the log. */
   #isBusy = false;
+  /** Queues whose tick was refused. They wait for all other due queues, and until this time. */
+  readonly #refused = new Set<string>();
+  #retryAtMs = 0;
   #isClosed = false;
   /** The queues and the log time of the last round of ticks. */
   #last = { roots: new Set<string>(), endMs: 0 };
@@ -65,48 +68,64 @@ export class QueueTicks {
     this.#timer?.timer.cancel();
     const timer = clock.setTimer(delayMs, () => {
       this.#timer = null;
-      this.#isBusy = false;
       this.#tick();
     });
     this.#timer = { atMs, timer };
   }
 
   #tick(): void {
-    const operations = this.#parts.leads() ? this.#dueOperations() : [];
-    if (operations.length === 0) return this.look();
+    const { clock, leads, run } = this.#parts;
+    if (!leads()) return this.#refused.clear();
+    const operations = this.#dueOperations();
+    const pauseMs = this.#refused.size === 0 ? 0 : this.#retryAtMs - clock.nowMs();
+    if (pauseMs <= 0 && this.#last.roots.size < QUEUES_MAX) this.#refused.clear();
+    if (operations.length === 0) return pauseMs > 0 ? this.#wakeIn(pauseMs) : this.look();
     this.#isBusy = true;
-    let [left, wasRefused] = [operations.length, false];
-    const done = (hasRun: boolean): void => {
-      wasRefused ||= !hasRun;
-      if (--left > 0 || this.#isClosed) return;
-      if (wasRefused) this.#last.roots.clear();
-      if (wasRefused) return this.#wakeIn(REFUSED_PAUSE_MS);
-      this.#isBusy = false;
-      this.look();
-    };
-    for (const operation of operations) this.#parts.run(operation, done);
+    let left = operations.length;
+    for (const [root, operation] of operations) {
+      run(operation, (hasRun) => {
+        if (!hasRun) this.#noteRefusal(root);
+        this.#isBusy = --left > 0;
+        this.look();
+      });
+    }
   }
 
-  #dueOperations(): Operation[] {
+  #noteRefusal(root: string): void {
+    if (this.#refused.size === 0) this.#retryAtMs = this.#parts.clock.nowMs() + REFUSED_PAUSE_MS;
+    this.#refused.add(root);
+    this.#last.roots.delete(root);
+  }
+
+  /** Each has the root of its queue. That of an entry which only keeps log time is empty. */
+  #dueOperations(): (readonly [string, Operation])[] {
     const { clock, machine, logTimeMs } = this.#parts;
     const now = { dueMs: Math.floor(clock.wallMs()), endMs: logTimeMs() };
-    const moves = [{ type: 'tick', wallMs: now.dueMs }] as const;
-    const roots = machine().dueQueues(now, QUEUES_MAX);
+    const roots = machine().dueQueues(now, QUEUES_MAX, this.#refused);
     const behind = this.#queuesBehind();
     this.#last = { roots: new Set(roots.map((root) => bytesKey(root))), endMs: now.endMs };
     const ticks = roots.flatMap((root) => {
-      const success = [{ type: 'jobs', root, moves }] as const;
-      const tick: Operation = { type: 'txn', compares: [], success, failure: [] };
-      return Array.from({ length: behind.has(bytesKey(root)) ? BACKLOG_TICKS : 1 }, () => tick);
+      const tick = [bytesKey(root), moveOn(root, { type: 'tick', wallMs: now.dueMs })] as const;
+      return Array.from({ length: behind.has(tick[0]) ? BACKLOG_TICKS : 1 }, () => tick);
     });
-    if (ticks.length > 0) return ticks;
-    return this.#entryMsFor(machine().queueTimes?.endMs) <= now.endMs ? [{ type: 'skip' }] : [];
+    if (ticks.length > 0 || this.#refused.size > 0) return ticks;
+    const needsEntry = this.#entryMsFor(machine().queueTimes?.endMs) <= now.endMs;
+    return needsEntry ? [['', { type: 'skip' }]] : [];
   }
 
   /** The queues whose last ticks have left upkeep that was due then. */
   #queuesBehind(): Set<string> {
     const { roots, endMs } = this.#last;
-    const due = this.#parts.machine().dueQueues({ dueMs: 0, endMs }, QUEUES_MAX);
+    const due = this.#parts.machine().dueQueues({ dueMs: 0, endMs }, QUEUES_MAX, this.#refused);
     return roots.intersection(new Set(due.map((root) => bytesKey(root))));
   }
+}
+
+export function moveOn(root: Uint8Array, move: JobMove): Operation {
+  return {
+    type: 'txn',
+    compares: [],
+    success: [{ type: 'jobs', root, moves: [move] }],
+    failure: [],
+  };
 }

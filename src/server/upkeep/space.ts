@@ -1,5 +1,7 @@
 import {
+  DROP_LEVEL,
   type MemberStatus,
+  type QuotaUsage,
   type RevisionTimes,
   revisionBefore,
   type Usage,
@@ -119,15 +121,22 @@ export class Space {
 
   /** The quotas that cover a key. */
   usagesOf(key: Uint8Array): Usage[] {
-    const { state, clock, quotaBytes } = this.#parts;
-    const ofPrefixes = state.machine.auth.usagesOf(key);
-    if (quotaBytes === 0) return ofPrefixes;
+    const { auth, level } = this.#parts.state.machine;
+    const ofStore = this.usage();
+    const usages = [...auth.usagesOf(key), ...(ofStore === null ? [] : [ofStore])];
+    return usages.map((usage) => ({ ...usage, dropsJobs: level >= DROP_LEVEL }));
+  }
+
+  /** That of the store's quota; null without one. */
+  usage(): QuotaUsage | null {
+    const { clock, quotaBytes } = this.#parts;
+    if (quotaBytes === 0) return null;
     this.#live.noteQuestion(clock.nowMs());
     // A small quota can fill up before the pacer has had a turn.
     for (let n = 0; n < AWAITED_STEPS_MAX && this.#live.look(this.#plan.measured); n++)
       this.#measure(this.#live);
     const usedBytes = this.#withLeases(this.#live.likelyBytes(this.#plan.measured));
-    return [...ofPrefixes, { usedBytes, limitBytes: quotaBytes }];
+    return { usedBytes, limitBytes: quotaBytes };
   }
 
   /** Takes the ages of revisions that the member recorded before this start. */

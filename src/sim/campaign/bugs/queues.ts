@@ -33,6 +33,11 @@ const IN_MOVES: readonly Bug[] = [
     'kv/queues/admission.js',
     ['the move add lets a job pass the line of its group', 'group.waiting === 0 && ', ''],
     [
+      "the move add leaves the old limit to a group's backlog",
+      'group.limit = job.groupConcurrency;',
+      '',
+    ],
+    [
       'the move add displaces a job of equal priority',
       'last.rank <= priority',
       'last.rank < priority',
@@ -56,8 +61,14 @@ const IN_MOVES: readonly Bug[] = [
       'job.revision >= revision',
     ],
     ['the move end leaves the events of a job', ' || job.events > 0', ''],
+    ['the move drop removes a job that has its own keepMs', "if (state === 'droppable')", ''],
     ['the move report leaves its offer open', 'queue.acceptOffer(job);', ''],
   ),
+  ...inFile('kv/queues/queue.js', [
+    'the move requeue lets a group forget its limit while its jobs are delayed',
+    'isAbsent && ',
+    'false && ',
+  ]),
   ...inFile('kv/queues/send.js', [
     'the move send overwrites the first event of a name',
     'queue.context.hasStepKey(queue.root, name)',
@@ -103,7 +114,10 @@ export const QUEUE_BUGS: readonly Bug[] = [
   }),
   bug(
     'the move tick is never sent again after a refusal',
-    [[TICKS, 'this.#wakeIn(REFUSED_PAUSE_MS)', '']],
+    [
+      [TICKS, '+ REFUSED_PAUSE_MS', '+ 2 ** 30'],
+      [TICKS, 'return this.#refused.clear()', 'return'],
+    ],
     {
       faults: ['transfer', 'isolate'],
     },

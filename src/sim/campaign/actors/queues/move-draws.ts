@@ -123,6 +123,7 @@ export class MoveDraws {
         ...{ losses: stream.below(2), events: stream.below(3) },
       };
     },
+    drop: () => ({ type: 'drop', doneMs: this.#stream.pick([0, 60_000, 120_000, 2 ** 47]) }),
     purge: () => ({ type: 'purge', revision: this.#job('done').revision }),
     book: () => ({ type: 'book' }),
     limit: () => {
@@ -166,9 +167,9 @@ export class MoveDraws {
     return stream.chance(0.2) ? { success: [{ txn }] } : txn;
   }
 
-  /** It has at most one tick or purge, because each counts as a thousand jobs. */
+  /** It has at most one tick, purge or drop, because each counts as a thousand jobs. */
   #step(first = this.#stream.chance(0.08) ? [this.#bulkMove()] : []): Step {
-    const { limit, tick, purge, add, take, requeue, end, send, ...rare } = this.#moves;
+    const { limit, tick, purge, drop, add, take, requeue, end, send, ...rare } = this.#moves;
     const usual = [add, add, take, requeue, end, send];
     const draws = [...usual, ...usual, ...Object.values(rare)];
     const length = this.#stream.pick([1, 1, 2, 3, 6]);
@@ -177,7 +178,8 @@ export class MoveDraws {
   }
 
   #bulkMove(): JobMove {
-    return this.#stream.chance(0.6) ? this.#moves.tick() : this.#moves.purge();
+    const { tick, purge, drop } = this.#moves;
+    return this.#stream.pick([tick, tick, tick, purge, purge, drop])();
   }
 
   #read(): Step {

@@ -25,6 +25,8 @@ export interface Job extends Mutable<Stored> {
   events: readonly boolean[];
   /** Log time at which an offer, a lingering handler or a done job ends. */
   endMs: number | null;
+  /** Log time of its end, if a drop may remove it. */
+  doneMs: number | null;
 }
 
 type Mutable<T> = { -readonly [Name in keyof T]: T[Name] };
@@ -81,10 +83,11 @@ export const NO_JOB: Readonly<Job> = {
   after: '',
   events: [],
   endMs: null,
+  doneMs: null,
 };
 
 export function recordOf(job: Job): JobRecord {
-  const { since, hasBegun, isAhead, hasPlace, claim, events, endMs, ...stored } = job;
+  const { since, hasBegun, isAhead, hasPlace, claim, events, endMs, doneMs, ...stored } = job;
   return {
     ...stored,
     id: bytesOf(job.id),

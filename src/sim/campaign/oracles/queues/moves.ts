@@ -24,9 +24,10 @@ import {
   type Texts,
   textsOf,
 } from './job.ts';
-import { Admission, inTurn, jobOf, listOf, type Queue } from './queue.ts';
+import { Admission, forgetLimits, inTurn, jobOf, limited, listOf, type Queue } from './queue.ts';
 
 const IDLE_MS = 5_000;
+const MINUTE_MS = 60_000;
 
 type Outcome = JobMoveResult['outcome'];
 type Change = (typeof JOB_CHANGES)[number];
@@ -78,6 +79,7 @@ export class Moves {
   /** Call it after the last move. True if the empty queue goes now. */
   close(hasSteps: boolean): boolean {
     const [queue, { logMs }] = [this.#queue, this.#around];
+    forgetLimits(queue);
     const { jobs, isPaused, limits, idle } = queue;
     if (jobs.length > 0 || isPaused || limits.concurrency + limits.rateJobs > 0) queue.idle = null;
     else if (idle === null || this.writesJournal)
@@ -123,6 +125,8 @@ export class Moves {
         return this.#tick(move.wallMs);
       case 'purge':
         return this.#purge(move.revision);
+      case 'drop':
+        return this.#drop(move.doneMs);
       case 'restore':
         return { outcome: this.#restore(textsOf(move)) };
       case 'reclaim':
@@ -151,7 +155,7 @@ export class Moves {
     queue.adds++;
     queue.jobs.push(job);
     if (add.deduplication !== '') this.#claim(job, last === undefined ? 'holder' : 'successor');
-    this.#admission.admit(job);
+    this.#admission.admitWithLimit(job);
     this.#note('pending', job);
     return { outcome: 'ok' };
   }
@@ -204,7 +208,8 @@ export class Moves {
     job.keepMs = add.keepMs || job.keepMs;
     if (add.keepHistory !== 'unset') job.keepHistory = add.keepHistory;
     job.dueMs = Math.min(add.dueMs, job.addedMs + (add.delayMsMax ?? Infinity));
-    this.#admission.admit(job);
+    if (add.group === '') this.#admission.admit(job);
+    else this.#admission.admitWithLimit(job);
     return 'replaced';
   }
 
@@ -246,7 +251,7 @@ export class Moves {
       job.endMs = offerMs > 0 ? this.#around.logMs + offerMs : null;
       this.#admission.enter(job, 'running');
       this.#note('running', job);
-      jobs.push({ ...job });
+      jobs.push(limited(queue, job));
     }
     return { ...this.#rateRefusal(), outcome: 'ok', jobs };
   }
@@ -289,7 +294,8 @@ export class Moves {
     this.#admission.admit(job);
   }
 
-  #end(move: Texts<EndJob>): Outcome {
+  #end(given: Texts<EndJob>): Outcome {
+    const move = { ...given, state: given.state === 'droppable' ? 'done' : given.state } as const;
     const job = this.#fenced(move);
     if (job === undefined || (!isPending(job) && move.state !== 'removed')) return 'stale';
     const isOnlyRun = move.state === 'done' && job.state === 'running' && job.takes === 1;
@@ -307,6 +313,7 @@ export class Moves {
     if (move.state !== 'done') return 'ok';
     const endMs = this.#roundedEnd(move.keepMs);
     Object.assign(job, { endMs, deduplication: '', claim: 'none', takes: 0, events: [] });
+    if (given.state === 'droppable') job.doneMs = this.#around.logMs;
     if (!move.keepsData) Object.assign(job, { body: '', data: '' });
     return 'ok';
   }
@@ -405,6 +412,14 @@ export class Moves {
       if (job.revision > revision) break;
       this.#remove(job, 'removed');
     }
+    return { outcome: 'ok' };
+  }
+
+  /** A job counts as done at the end of its minute. */
+  #drop(untilMs: number): Moved {
+    const minuteOf = ({ doneMs }: Job): number => Math.floor((doneMs ?? Infinity) / MINUTE_MS);
+    const old = this.#queue.jobs.filter((job) => minuteOf(job) < Math.floor(untilMs / MINUTE_MS));
+    for (const job of sorted(old, minuteOf, ({ seq }) => seq)) this.#remove(job, 'expired');
     return { outcome: 'ok' };
   }
 

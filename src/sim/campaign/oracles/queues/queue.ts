@@ -5,6 +5,8 @@ import { isIn, isOrdered, isPending, type Job, sorted, urgencyOf } from './job.t
 export interface Queue {
   jobs: Job[];
   limits: QueueLimits;
+  /** By group, the concurrency of its newest add. */
+  groupLimits: Map<string, number>;
   isPaused: boolean;
   /** From a restore that creates it until the first take. */
   isDormant: boolean;
@@ -25,6 +27,7 @@ export function newQueue(): Queue {
   return {
     jobs: [],
     limits,
+    groupLimits: new Map(),
     isPaused: false,
     isDormant: false,
     starts: [],
@@ -39,7 +42,23 @@ export function newQueue(): Queue {
 /** A transaction works on a copy, so that a refusal undoes it. */
 export function copyOf(queue: Queue): Queue {
   const jobs = queue.jobs.map((job) => ({ ...job }));
-  return { ...queue, jobs, starts: [...queue.starts], workers: new Map(queue.workers) };
+  const [workers, groupLimits] = [new Map(queue.workers), new Map(queue.groupLimits)];
+  return { ...queue, jobs, starts: [...queue.starts], workers, groupLimits };
+}
+
+/** A copy of the job with the limit of its group, as callers see it. */
+export function limited({ groupLimits }: Queue, job: Job): Job {
+  const limit = job.groupConcurrency > 0 ? groupLimits.get(job.group) : undefined;
+  return { ...job, groupConcurrency: limit ?? job.groupConcurrency };
+}
+
+/** A limit ends with the last unfinished job that it could concern. */
+export function forgetLimits({ jobs, groupLimits }: Queue): void {
+  const keeping = jobs.filter(
+    (job) => !isIn(job, 'done') && !(isIn(job, 'failed') && isOrdered(job)),
+  );
+  for (const name of groupLimits.keys())
+    if (!keeping.some(({ group }) => group === name)) groupLimits.delete(name);
 }
 
 export function jobOf({ jobs }: Queue, id: string): Job | undefined {
@@ -131,6 +150,15 @@ export class Admission {
     if (job.state === 'waiting') this.#displace(job);
   }
 
+  /** The same for a job whose concurrency an add has given. */
+  admitWithLimit(job: Job): void {
+    const { groupLimits } = this.#queue;
+    const isNew = job.groupConcurrency > 0 && groupLimits.get(job.group) !== job.groupConcurrency;
+    if (isNew) groupLimits.set(job.group, job.groupConcurrency);
+    this.admit(job);
+    if (isNew) this.#advanceGroup(job, Infinity);
+  }
+
   /** After an end, the next job of the key goes on first, and then the group. */
   vacate(ended: Job, key: string): void {
     const [first] = this.holdersOf(key);
@@ -141,8 +169,8 @@ export class Admission {
     this.hasMoved = true;
   }
 
-  #advanceGroup(left: Job): void {
-    for (const next of this.#lineOf(left).slice(0, 2)) {
+  #advanceGroup(left: Job, most = 2): void {
+    for (const next of this.#lineOf(left).slice(0, most)) {
       if (!this.#fits(next)) return;
       if (next !== left) next.isAhead = true;
       this.#place(next);
@@ -176,7 +204,8 @@ export class Admission {
     return listOf(this.#queue, 'waiting').filter((job) => job.group === group);
   }
 
-  #fits({ group, groupConcurrency }: Job): boolean {
+  #fits(candidate: Job): boolean {
+    const { group, groupConcurrency } = limited(this.#queue, candidate);
     const placed = this.#queue.jobs.filter((job) => job.group === group && job.hasPlace);
     return placed.length < Math.max(1, groupConcurrency);
   }
@@ -184,7 +213,8 @@ export class Admission {
   /** A take has named this job. */
   advance(job: Job): void {
     const placed = this.#queue.jobs.filter((one) => one.group === job.group && one.hasPlace);
-    if (job.state === 'waiting' && placed.length <= job.groupConcurrency) this.#displace(job, 0);
+    const { groupConcurrency } = limited(this.#queue, job);
+    if (job.state === 'waiting' && placed.length <= groupConcurrency) this.#displace(job, 0);
   }
 
   #displace(job: Job, urgency = urgencyOf(job)): void {

@@ -15,7 +15,16 @@ import { assert, bytesKey } from '../../../../lib/index.ts';
 import type { ReplayChange, ReplayKeys } from '../replay-keys.ts';
 import { bytesOf, type Job, NO_JOB, ownerOf, recordOf, stepsOf } from './job.ts';
 import { Moves } from './moves.ts';
-import { Admission, copyOf, inTurn, jobNamed, listOf, newQueue, type Queue } from './queue.ts';
+import {
+  Admission,
+  copyOf,
+  inTurn,
+  jobNamed,
+  limited,
+  listOf,
+  newQueue,
+  type Queue,
+} from './queue.ts';
 
 /*
  * The model of the queue's steps, by the rules of docs/internals/QUEUE-MOVES.md. It takes only
@@ -37,6 +46,7 @@ const OUTCOMES: Record<Exclude<JobMove['type'], 'reclaim'>, readonly JobMoveResu
   pause: ['stale'],
   tick: [],
   purge: [],
+  drop: [],
   restore: ['exists'],
 };
 
@@ -147,7 +157,7 @@ export class ReplayQueues {
     const shown = [...named, ...listed.slice(0, limit)].map((job) => {
       const { id, key, state, revision, status, claim, deduplication } = job;
       const [first] = claim === 'successor' ? new Admission(queue, 0).holdersOf(deduplication) : [];
-      const whole = { ...job, after: first?.id ?? '' };
+      const whole = { ...limited(queue, job), after: first?.id ?? '' };
       const seen = statusOnly ? { ...NO_JOB, id, key, state, revision, status } : whole;
       return isBrief ? { ...seen, status: '', body: '', data: '' } : seen;
     });
