@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { post } from '../harness/etcd-api.js';
 import { format } from '../harness/figures.js';
 import { median, repeat, sleep } from '../harness/loops.js';
 import { settings } from '../harness/options.js';
@@ -24,6 +25,7 @@ const BOUNDS = {
   'µs of CPU': { ratio: 3, floor: 0 },
   'rows read': { ratio: 1.5, floor: 0 },
   'bytes of history': { ratio: 1.5, floor: 0 },
+  'bytes stored': { ratio: 3, floor: 1_000 },
   ms: { ratio: 10, floor: 500 },
 };
 
@@ -116,6 +118,17 @@ export async function costWithRows(clerk, units, work) {
     if (events.some((event) => event.type === 'delete' && event.key === MARK)) break;
   }
   return { ...figures, 'rows read': rows / units, 'bytes of history': bytes / units };
+}
+
+/**
+ * Adds the growth of the store. Unlike a watch, it counts only once what versions share.
+ * @param {string} url @param {number} units @param {() => Promise<unknown>} work
+ */
+export async function costWithSpace(url, units, work) {
+  const usedBytes = async () => Number((await post(url, 'maintenance/status', {})).dbSizeInUse);
+  const before = await usedBytes();
+  const figures = await cost(units, work);
+  return { ...figures, 'bytes stored': ((await usedBytes()) - before) / units };
 }
 
 /** @param {number} calls @param {(n: number, caller: number) => Promise<unknown>} call */

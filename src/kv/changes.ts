@@ -3,13 +3,15 @@ import {
   type ChangesPage,
   type ChangesRequest,
   isInside,
+  isSingleKey,
   type KeyValue,
   type RevisionGap,
 } from '../api/index.ts';
 import { EMPTY_BYTES } from '../lib/index.ts';
 import { joinChunks } from './chunks.ts';
-import { changeAt } from './mvcc-past.ts';
+import { changeAt, keysSince } from './mvcc-past.ts';
 import {
+  ABSENT,
   type Change,
   type ChangedTo,
   changeIdOf,
@@ -25,6 +27,9 @@ const PAGES_PER_PART = 8;
 
 /** A row outside the range counts as one more change for this many bytes. */
 const SKIPPED_BYTES_PER_CHANGE = 16 * 1024;
+
+/** Following a link costs about as much as passing this many rows of the history. */
+const ROWS_PER_LINK = 4;
 
 /** The part of the history that can be read. */
 export interface HistorySpan {
@@ -58,8 +63,10 @@ export function changesFrom(
   for (const { key, value, rest } of tables.range('history', rows)) {
     const { revision, sub: nextSub } = changeIdOf(key);
     const isFull = looked >= changesMax || bytes >= bytesMax;
-    if (revision === gapFrom || (isFull && revision !== lastRevision))
-      return { events, next: revision };
+    if (revision === gapFrom || (isFull && revision !== lastRevision)) {
+      const maySkip = events.length === 0 && gapFrom === undefined && isSingleKey(range);
+      return { events, next: maySkip ? skipOtherKeys(tables, request, revision, end) : revision };
+    }
     if (revision !== lastRevision) before = { events: events.length, looked, bytes };
     lastRevision = revision;
     const pages = Math.max(
@@ -83,6 +90,28 @@ export function changesFrom(
   }
   if (sub > 0) return { events, next: from + 1, nextSub: 0 };
   return { events, next: Math.max(from, end) };
+}
+
+/**
+ * The first revision from `from` on that changes the request's only key, or `end` if none does.
+ * It gives up, and returns `from`, when the key's links have cost as much as a page.
+ * `from` must be above the compact revision.
+ */
+function skipOtherKeys(
+  tables: Tables,
+  { range, changesMax }: ChangesRequest,
+  from: number,
+  end: number,
+): number {
+  const [newest] = keysSince(tables, range, from - 1);
+  let state = newest?.state ?? ABSENT;
+  let next = end;
+  for (let links = 0; state.type !== 'absent' && state.by.revision >= from; links++) {
+    if (links * ROWS_PER_LINK > changesMax) return from;
+    next = state.by.revision;
+    state = changeAt(tables, state.by).before;
+  }
+  return next;
 }
 
 function eventOf(

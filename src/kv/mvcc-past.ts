@@ -1,7 +1,8 @@
 import type { KeyRange } from '../api/index.ts';
-import { assert, compareBytes, type RangeSpan } from '../lib/index.ts';
+import { assert, compareBytes, equalBytes, type RangeSpan, type StoreEntry } from '../lib/index.ts';
 import { type ChunkRows, joinChunks } from './chunks.ts';
 import { deletionsSince, type Rows } from './deletions.ts';
+import { HISTORY_STEP_BYTES } from './limits.ts';
 import type { Scan } from './range.ts';
 import {
   type Change,
@@ -26,19 +27,28 @@ import type { Tables } from './tables.ts';
  * then lead to removed rows.
  */
 
-/** The keys of a range as they were at a revision that is not compacted, in order; views. */
-export function* keysAt(tables: Tables, range: RangeSpan, revision: number): Scan {
-  for (const { key, state, row } of keysSince(tables, range, revision)) {
+/** Opening the history costs about as much as following this many links. */
+const HEAD_START_LINKS = 16;
+
+/**
+ * The keys of a range as they were at a revision that is not compacted, in order; views.
+ * With `isCounted`, it yields a null for each later change of a key, because `RowMeter` counts them.
+ */
+export function* keysAt(
+  tables: Tables,
+  range: RangeSpan,
+  revision: number,
+  { isCounted = false } = {},
+): Scan {
+  const headStart = isCounted ? Infinity : HEAD_START_LINKS;
+  for (const found of keysSince(tables, range, revision)) {
+    const { key, row } = found;
     if (row !== null && row.modRevision <= revision) {
       yield { key, row };
       continue;
     }
-    let then = state;
     yield null;
-    while (then.type !== 'absent' && then.by.revision > revision) {
-      then = changeAt(tables, then.by).before;
-      yield null;
-    }
+    const then = yield* searchState(tables, found, revision, headStart);
     if (then.type === 'live') yield { key, row: rowOf(tables, then.by) };
   }
 }
@@ -55,7 +65,7 @@ export interface PassedKey {
  */
 export function* keysPassedAt(rows: Rows, range: KeyRange, revision: number): Generator<PassedKey> {
   for (const found of keysSince(rows, range, revision)) {
-    const then = stateAt(rows, found.state, revision);
+    const then = stateAt(rows, found, revision);
     if (then === found.state) yield found;
     else yield { key: found.key, row: then.type === 'live' ? rowOf(rows, then.by) : null };
   }
@@ -108,13 +118,55 @@ export function* keysSince(
   }
 }
 
-/** Follows a key's changes back to what it was at `revision`. */
-export function stateAt(tables: Rows, now: KeyState, revision: number): KeyState {
-  let state = now;
-  while (state.type !== 'absent' && state.by.revision > revision) {
-    state = changeAt(tables, state.by).before;
+/** A key and its newest state. */
+interface LatestKey {
+  readonly key: Uint8Array;
+  readonly state: KeyState;
+}
+
+/** What a key was at `revision`. */
+export function stateAt(rows: Rows, latest: LatestKey, revision: number): KeyState {
+  if (!isAfter(latest.state, revision)) return latest.state;
+  const search = searchState(rows, latest, revision, HEAD_START_LINKS);
+  let step = search.next();
+  while (step.done !== true) step = search.next();
+  return step.value;
+}
+
+/**
+ * The key's first change after `revision` links to the answer. The links from the newest change
+ * lead there, and so does the history from `revision` on. Either way may be very long. So after
+ * `headStart` links, each link pays for one step in the history. Yields once for each link.
+ */
+function* searchState(
+  rows: Rows,
+  { key, state: newest }: LatestKey,
+  revision: number,
+  headStart: number,
+): Generator<null, KeyState> {
+  let later: Iterator<StoreEntry> | null = null;
+  let state = newest;
+  try {
+    for (let steps = -headStart; isAfter(state, revision); steps++) {
+      state = changeAt(rows, state.by).before;
+      yield null;
+      if (steps < 0) continue;
+      const from = changeKey({ revision: revision + 1, sub: 0 });
+      later ??= rows.range('history', { from, to: null, isSkimmed: true })[Symbol.iterator]();
+      const row = later.next();
+      assert(row.done !== true, 'the history lacks a change of a key', { revision });
+      const change = readChange(row.value.value);
+      if (equalBytes(change.key, key)) return change.before;
+      steps -= Math.floor(row.value.value.length / HISTORY_STEP_BYTES);
+    }
+    return state;
+  } finally {
+    later?.return?.();
   }
-  return state;
+}
+
+function isAfter(state: KeyState, revision: number): state is Extract<KeyState, { by: ChangeId }> {
+  return state.type !== 'absent' && state.by.revision > revision;
 }
 
 /** A source of `history` rows. */

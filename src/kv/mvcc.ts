@@ -311,11 +311,14 @@ export class Mvcc {
     return { type: 'range', revision: this.visibleRevision, kvs, more, count: kvs.length };
   }
 
-  /** Like `range`, without any cache. `choose` gets every key of the range. */
+  /** Like `range`, without any cache or short cut. `choose` gets every key of the range. */
   *scan(range: Range, choose: (keys: Scan, keysMax: number) => Work<Selection>): Work<RangeResult> {
     this.tally.ranges++;
     const past = this.#pastRevision(range);
-    const keys = past === null ? this.keys(range.range) : keysAt(this.#tables, range.range, past);
+    const keys =
+      past === null
+        ? this.keys(range.range)
+        : keysAt(this.#tables, range.range, past, { isCounted: true });
     return yield* this.#resultOf(range, yield* choose(keys, this.#room.keysMax));
   }
 

@@ -117,12 +117,12 @@ export class PastCountCache {
   #advance(span: PastSpan, from: Uint8Array, stepsMax: number): boolean {
     let steps = 0;
     const passed = { from: span.from, to: from };
-    for (const { key, state } of keysSince(this.#tables, passed, span.revision)) {
+    for (const found of keysSince(this.#tables, passed, span.revision)) {
       if (steps++ >= stepsMax) {
-        span.from = key.slice();
+        span.from = found.key.slice();
         return false;
       }
-      if (stateAt(this.#tables, state, span.revision).type === 'live') span.count--;
+      if (stateAt(this.#tables, found, span.revision).type === 'live') span.count--;
     }
     span.from = new Uint8Array(from);
     return true;

@@ -2,9 +2,13 @@ import { describe, expect, test } from 'vitest';
 import {
   type Answer,
   type Compare,
+  DEFAULT_LIMITS,
   decodeAnswer,
+  encodeCommand,
+  encodeRaisedCommand,
   type KeyRange,
   type Range,
+  singleKey,
 } from '../api/index.ts';
 import { slow, some } from '../io/testing/tiers.ts';
 import { seedsOr, sized } from '../io/testing/variables.ts';
@@ -12,7 +16,8 @@ import { type OrderedStore, Prng } from '../lib/index.ts';
 import { memoryStore } from '../store/index.ts';
 import { fragileStore } from '../store/testing/index.ts';
 import { KvStateMachine } from './state-machine.ts';
-import { del, Harness, put, rangeOf, span, string, txn } from './testing/harness.ts';
+import { StateView } from './state-view.ts';
+import { del, Harness, put, rangeOf, span, string, text, txn } from './testing/harness.ts';
 
 const QUEUE = span('q/', 'q0');
 const DESCENDING = { target: 'key', descending: true } as const;
@@ -161,6 +166,103 @@ slow('joining a queue and reaching its front cost the same with 300 and 3,000 wa
   });
   expect(many).toBe(few);
 });
+
+function change(kv: Harness, key: string, times: number): void {
+  const command = { type: 'operation', session: null, operation: put(key, 'new') } as const;
+  kv.apply(...Array.from({ length: times }, () => command));
+}
+
+/** The revisions of a key's changes, as a watch reads them. */
+function watched(kv: Harness, key: string, start: number, changesMax: number): number[] {
+  const asked = { range: singleKey(text(key)), prevKv: false, changesMax, bytesMax: 1_000_000 };
+  const revisions: number[] = [];
+  for (let from = start; from <= kv.machine.revision;) {
+    const { events, next } = kv.machine.changes({ ...asked, from });
+    revisions.push(...events.map((event) => event.kv.modRevision));
+    from = next;
+  }
+  return revisions;
+}
+
+describe('ten times as many later changes cost no more rows', () => {
+  /** `hot` is put at revision 2, and `quiet` at revision 3 and last. */
+  const calls: Record<string, (kv: Harness) => void> = {
+    'for an old version of the key that they change': (kv) =>
+      expect(kv.value('hot', 3)).toBe('old'),
+    'for that version in a view': (kv) => {
+      const [found] = new StateView(kv.store).keysAt(singleKey(text('hot')), 3);
+      expect(found?.row).toMatchObject({ modRevision: 2 });
+    },
+    'for an old version of another key': (kv) => expect(kv.value('quiet', 3)).toBe('old'),
+    'for a watch of another key': (kv) =>
+      expect(watched(kv, 'quiet', 2, 16)).toEqual([3, kv.machine.revision]),
+    'for a watch of a key that never existed': (kv) =>
+      expect(watched(kv, 'none', 2, 16)).toEqual([]),
+  };
+
+  test.each(Object.entries(calls))('%s', (_title, call) => {
+    const [few, many] = [40, 400].map((times) => {
+      const { kv, rowsOf } = counted();
+      for (const key of ['hot', 'quiet']) kv.put(key, 'old');
+      change(kv, 'hot', times);
+      kv.put('quiet', 'new');
+      return rowsOf(() => call(kv));
+    });
+    expect(many).toBe(few);
+  });
+});
+
+test("an old version costs at most twice its key's later changes, after a long quiet time", () => {
+  const { kv, rowsOf } = counted();
+  kv.put('hot', 'old');
+  change(kv, 'other', 400);
+  change(kv, 'hot', 40);
+  expect(rowsOf(() => expect(kv.value('hot', 2)).toBe('old'))).toBeLessThan(80);
+});
+
+test("a transaction's row limit counts every later change of a key that it reads in the past", () => {
+  const { kv } = counted();
+  kv.put('hot', 'old');
+  change(kv, 'hot', 100);
+  const operation = txn([], [{ ...rangeOf('hot'), revision: 2 }, put('a', '')]);
+  const command = encodeCommand({ type: 'operation', session: null, operation });
+  const withLimit = (txnRowsMax: number): Answer | undefined => {
+    const limits = { ...DEFAULT_LIMITS, txnRowsMax };
+    return kv
+      .applyBytes(encodeRaisedCommand({ type: 'whole', limits, command }))
+      .map(decodeAnswer)[0];
+  };
+  expect(withLimit(101)).toMatchObject({ code: 'TOO_LARGE' });
+  expect(withLimit(102)).toMatchObject({ succeeded: true });
+});
+
+slow.each(seedsOr(sized({ quick: 1, wide: 3 })))(
+  'old versions and watches of much-changed keys agree with a model (seed %i)',
+  (seed) => {
+    const prng = new Prng(seed);
+    const kv = newest(fragileStore(memoryStore()));
+    const keys = ['a', 'b', 'c'];
+    const log: { revision: number; key: string; value: string | null }[] = [];
+    for (let burst = 0; burst < 40; burst++) {
+      const key = keys[prng.below(keys.length)] as string;
+      for (let left = 1 + prng.below(prng.chance(0.5) ? 3 : 40); left > 0; left--) {
+        const value = kv.value(key) !== null && prng.chance(0.2) ? null : `${log.length}`;
+        kv.run(txn([], [put('other', ''), value === null ? del(key) : put(key, value)]));
+        log.push({ revision: kv.machine.revision, key, value });
+      }
+      const oldest = Math.max(1, kv.machine.compactRevision);
+      const revision = oldest + prng.below(kv.machine.revision - oldest + 1);
+      if (prng.chance(0.15)) kv.run({ type: 'compact', revision });
+      for (const each of keys) {
+        const own = log.filter((entry) => entry.key === each);
+        const then = own.findLast((entry) => entry.revision <= revision);
+        expect(kv.value(each, revision)).toBe(then?.value ?? null);
+        const later = own.map((entry) => entry.revision).filter((at) => at >= revision);
+        expect(watched(kv, each, revision, 1 + prng.below(40))).toEqual(later);
+      }
+    }
+  },
+);
 
 /** Changes a few keys in one revision. Some transactions are rolled back. */
 function changeSome(kv: Harness, prng: Prng): void {
