@@ -1,4 +1,6 @@
 /** Scenes in which the stored data grow. */
+import { memberOf } from '../harness/clusters.js';
+import { post } from '../harness/etcd-api.js';
 import { repeat, scatter, sleep } from '../harness/loops.js';
 import { cost, costOfCall, meter, row } from './meter.js';
 import {
@@ -116,6 +118,20 @@ export const STORED = {
       }),
     );
     await each("the dashboard's page of jobs", (_, name) => costOfPage(scene, name, 'running'));
+  },
+
+  async 'oldest-key'({ cluster, clerk, stocks }) {
+    const { url } = memberOf(cluster, 0);
+    for (const calls of stocks)
+      await repeat({ calls, outstanding: 500 }, (n) => clerk.put(`${calls}/${n}`, DATA));
+    await row("taking the oldest key through etcd's API, by keys", stocks, (size) => {
+      const span = { key: btoa(`${size}/`), range_end: btoa(`${size}0`) };
+      const oldest = { ...span, limit: 1, sort_target: 'CREATE', sort_order: 'ASCEND' };
+      return costOfCall(50, async () => {
+        const { kvs } = await post(url, 'kv/range', oldest);
+        await post(url, 'kv/deleterange', { key: kvs[0].key });
+      });
+    });
   },
 
   async 'used-lock'({ clerk, stocks }) {

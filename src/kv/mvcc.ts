@@ -354,8 +354,10 @@ export class Mvcc {
     const order = creationOrders.find(range.range);
     if (order === null) {
       const all: FoundKey[] = [];
-      const keys = noting(this.#metered(this.keys(range.range)), all, ORDERED_KEYS_MAX);
-      const result = yield* this.#selected(range, keys);
+      const keys = this.keys(range.range);
+      // The scan that fills the cache is free. Otherwise a long queue would never get there.
+      const scan = range.limit === null ? this.#metered(keys) : keys;
+      const result = yield* this.#selected(range, noting(scan, all, ORDERED_KEYS_MAX));
       if (range.limit !== null && all.length === result.count)
         creationOrders.remember(range.range, all);
       return result;

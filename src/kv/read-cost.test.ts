@@ -167,6 +167,19 @@ slow('joining a queue and reaching its front cost the same with 300 and 3,000 wa
   expect(many).toBe(few);
 });
 
+test("the oldest key is cached, even if a look at each key exceeds the caller's bytes", () => {
+  const { kv, rowsOf } = counted();
+  fill(kv, 200);
+  const read = (limit: number | null): Answer => {
+    const query = { ...rangeOf(QUEUE), limit, order: OLDEST };
+    return decodeAnswer(kv.machine.query({ serializable: true, answerBytesMax: 1_000, query }));
+  };
+  for (const limit of [null, 100]) expect(read(limit)).toMatchObject({ code: 'TOO_LARGE' });
+  expect(keysOf(read(1))).toEqual([keyOf(0)]);
+  kv.run(del(keyOf(0)));
+  expect(rowsOf(() => expect(keysOf(read(1))).toEqual([keyOf(1)]))).toBeLessThan(10);
+});
+
 function change(kv: Harness, key: string, times: number): void {
   const command = { type: 'operation', session: null, operation: put(key, 'new') } as const;
   kv.apply(...Array.from({ length: times }, () => command));
