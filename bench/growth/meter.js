@@ -125,7 +125,11 @@ export async function costWithRows(clerk, units, work) {
  * @param {string} url @param {number} units @param {() => Promise<unknown>} work
  */
 export async function costWithSpace(url, units, work) {
-  const usedBytes = async () => Number((await post(url, 'maintenance/status', {})).dbSizeInUse);
+  const usedBytes = async () => {
+    // This flushes. Before that, the size includes rows that were overwritten.
+    await post(url, 'maintenance/defragment', {});
+    return Number((await post(url, 'maintenance/status', {})).dbSizeInUse);
+  };
   const before = await usedBytes();
   const figures = await cost(units, work);
   return { ...figures, 'bytes stored': ((await usedBytes()) - before) / units };
