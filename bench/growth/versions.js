@@ -3,7 +3,7 @@ import { memberOf } from '../harness/clusters.js';
 import { repeat } from '../harness/loops.js';
 import { sized } from '../harness/options.js';
 import { costOfCall, costWithSpace, row } from './meter.js';
-import { DATA, newName } from './scene.js';
+import { DATA, HOUR_MS, newName } from './scene.js';
 
 /** @import { Scene } from './scene.js' */
 
@@ -19,6 +19,17 @@ export const VERSIONS = {
     await each('an append', (key) => clerk.append(key, DATA));
     await each('an append in a transaction', (key) =>
       clerk.txn({ success: [{ append: key, value: DATA }] }),
+    );
+    await row(
+      'a touch, by bytes of the value',
+      [20_000, 200_000],
+      async (bytes, key = newName()) => {
+        await clerk.put(key, 'x'.repeat(bytes));
+        const touch = () => clerk.touch(key, HOUR_MS);
+        // The first one moves the value.
+        await touch();
+        return costWithSpace(url, 500, () => repeat({ calls: 500, outstanding: 10 }, touch));
+      },
     );
     const watch = await clerk.watch('other', { prevKv: true });
     const watching = Array.fromAsync(watch);

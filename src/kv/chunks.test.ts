@@ -47,6 +47,10 @@ function compact(kv: Harness, revision = kv.machine.revision): void {
   while (kv.machine.compacting) kv.apply();
 }
 
+function touch(key: string): Operation {
+  return { ...put(key, ''), ignoreValue: true };
+}
+
 function randomOperation(prng: Prng, revision: number): Operation {
   const [key, other] = [`k${prng.below(3)}`, `m${prng.below(2)}`];
   const suffix = () => String.fromCharCode(97 + prng.below(26)).repeat(prng.below(8));
@@ -54,7 +58,7 @@ function randomOperation(prng: Prng, revision: number): Operation {
   if (kind < 2) return { type: 'compact', revision: Math.max(1, revision - prng.below(8)) };
   if (kind === 2) return del(prng.chance(0.5) ? key : span('k', 'n'), true);
   if (kind === 3) return put(key, suffix(), true);
-  if (kind === 4) return { ...put(key, ''), ignoreValue: true };
+  if (kind === 4) return touch(key);
   if (kind === 5) return txn([compare(key, 'value', 'greater', 'm')], [put(other, suffix())]);
   // A value that outgrows its limit in the second step takes the first one back.
   if (kind < 12) return txn([], [append(other, suffix()), append(key, suffix())]);
@@ -140,6 +144,16 @@ describe('1,000 lines of 100 bytes', () => {
     expect(bytesIn(kv, 'history', 'chunks')).toBeLessThan(100_100);
   });
 
+  test('are stored about once if each is followed by a put that keeps the value', () => {
+    const kv = atLevel(FIRST_LEVEL_OF.chunks);
+    const steps = lines.flatMap((line) => [append('log', line), touch('log')]);
+    kv.apply(
+      ...steps.map((operation) => ({ type: 'operation', session: null, operation }) as const),
+    );
+    expect(kv.value('log')).toBe(lines.join(''));
+    expect(bytesIn(kv, 'history', 'chunks')).toBeLessThan(160_000);
+  });
+
   test('are not read by a further append, a quota, a deletion, or the watch of another key', () => {
     const kv = filled();
     const get = vi.spyOn(kv.store, 'get');
@@ -168,4 +182,15 @@ test('a value that the previous level has stored whole goes on in chunks', () =>
   kv.run(append('log', 'c'));
   expect(bytesIn(kv, 'chunks')).toBe(4_001);
   expect(kv.value('log')).toBe(`${'a'.repeat(2_000)}${'b'.repeat(2_000)}c`);
+});
+
+test.each([
+  [FIRST_LEVEL_OF.chunks - 1, 11],
+  [FIRST_LEVEL_OF.chunks, 2],
+])('at level %i, a long value that ten puts keep is stored %i times', (level, times) => {
+  const kv = atLevel(level);
+  kv.put('k', 'v'.repeat(2_000));
+  for (let n = 0; n < 10; n++) kv.run(touch('k'));
+  expect(Math.round(bytesIn(kv, 'history', 'chunks') / 2_000)).toBe(times);
+  expect(kv.get('k')).toMatchObject({ version: 11, value: text('v'.repeat(2_000)) });
 });

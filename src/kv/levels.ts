@@ -70,7 +70,7 @@ export const FIRST_LEVEL_OF = {
   /** The end of a lease returns the jobs that it has taken. */
   queues: 8,
 
-  /** An append to a long value stores only its suffix. */
+  /** An append to a long value stores only its suffix, and a put that keeps the value nothing. */
   chunks: 9,
   /** The newest add of a group sets the limit of all its jobs. */
   groupLimits: 9,

@@ -62,7 +62,7 @@ import {
 } from './rows.ts';
 import type { Tables } from './tables.ts';
 import type { OperationTally } from './tally.ts';
-import { VersionWriter } from './versions.ts';
+import { type NewVersion, VersionWriter } from './versions.ts';
 
 /** Cost of reading a key, counted against the caller's limit, in bytes. */
 const LOOK_BYTES = 64;
@@ -488,12 +488,8 @@ export class Mvcc {
       prevKv && before !== null ? ownedKeyValue(this.#answerWith(key, before, false)) : null;
     const keptValue = put.ignoreValue === true && before !== null;
     const lease = put.ignoreLease === true ? (before?.lease ?? null) : (put.lease ?? null);
-    this.#versions.write(this.#nextChange(), key, old, {
-      before,
-      lease,
-      head: keptValue ? this.valueOf(before) : EMPTY_BYTES,
-      tail: put.value,
-    });
+    const head = keptValue ? this.#storedValueOf(before) : EMPTY_BYTES;
+    this.#write(key, old, { before, lease, head, tail: put.value });
     markIfUnconverted(this, key, put.value);
     return { type: 'put', revision: this.visibleRevision, prevKv: previous };
   }
@@ -516,13 +512,18 @@ export class Mvcc {
     if (valueBytes > max) {
       throw new KvError('TOO_LARGE', `value would be longer than ${max} bytes`);
     }
-    const version = { before, lease: before?.lease ?? null, head, tail: value };
+    this.#write(key, old, { before, lease: before?.lease ?? null, head, tail: value });
+    return { type: 'append', revision: this.visibleRevision, valueBytes };
+  }
+
+  /** A long `head`, which is the key's present value, is not stored again. */
+  #write(key: Uint8Array, old: Uint8Array | null, version: NewVersion): void {
+    const { head } = version;
     const { chunkedBytesMin, chunkBytes } = this.#limits;
     const hasChunks =
       isChunked(head) || (head.length >= chunkedBytesMin && rulesAt(this.level).chunks);
     const change = this.#nextChange();
     this.#versions.write(change, key, old, hasChunks ? { ...version, chunkBytes } : version);
-    return { type: 'append', revision: this.visibleRevision, valueBytes };
   }
 
   /** @throws KvError TOO_LARGE before anything has changed. */

@@ -27,7 +27,7 @@ import type { Tables } from './tables.ts';
 const ROW_HEAD_BYTES_MAX = 64;
 
 /** A key's old and new state. The new value comes in two parts. */
-interface NewVersion {
+export interface NewVersion {
   readonly before: KeyRow | null;
   readonly lease: bigint | null;
   readonly head: StoredValue;
