@@ -32,7 +32,7 @@ const HEAD_START_LINKS = 16;
 
 /**
  * The keys of a range as they were at a revision that is not compacted, in order; views.
- * With `isCounted`, it yields a null for each later change of a key, because `RowMeter` counts them.
+ * With `isCounted`, it yields a null for each later change of a key, which `RowMeter` counts.
  */
 export function* keysAt(
   tables: Tables,

@@ -233,7 +233,7 @@ test("an old version costs at most twice its key's later changes, after a long q
   expect(rowsOf(() => expect(kv.value('hot', 2)).toBe('old'))).toBeLessThan(80);
 });
 
-test("a transaction's row limit counts every later change of a key that it reads in the past", () => {
+test("a transaction's row limit counts every change after the version that it reads", () => {
   const { kv } = counted();
   kv.put('hot', 'old');
   change(kv, 'hot', 100);
