@@ -65,7 +65,8 @@ export function changesFrom(
     const isFull = looked >= changesMax || bytes >= bytesMax;
     if (revision === gapFrom || (isFull && revision !== lastRevision)) {
       const maySkip = events.length === 0 && gapFrom === undefined && isSingleKey(range);
-      return { events, next: maySkip ? skipOtherKeys(tables, request, revision, end) : revision };
+      if (maySkip) return { events, next: skipOtherKeys(tables, request, revision, end) };
+      return { events, next: revision };
     }
     if (revision !== lastRevision) before = { events: events.length, looked, bytes };
     lastRevision = revision;
