@@ -167,3 +167,22 @@ test('an empty queue tells its listeners, and then removes itself', () => {
     0,
   ]);
 });
+
+test('at level 8, a reclaim ends at the same job as in the release of that level', () => {
+  q = new QueueScene(8);
+  const add = (at: number) =>
+    move('add', {
+      id: `job-${at}`,
+      key: `k${at}`,
+      group: `tenant-${at}`,
+      groupConcurrency: 10,
+      data: 'x'.repeat(1_000),
+    });
+  for (let at = 0; at < 400; at += 100)
+    q.moves(...Array.from({ length: 100 }, (_, n) => add(at + n)));
+  owner = q.value(OWNER) ?? '';
+  q.run(DELETE_ALL);
+  q.addAll('new');
+  q.do('reclaim', { owner });
+  expect(q.counts()).toEqual({ ready: 346 });
+});

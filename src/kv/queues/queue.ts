@@ -177,7 +177,8 @@ export class Queue {
 
   /** The limit of a job's group, by its newest add; 0 for an ordered job or one without a group. */
   groupConcurrencyOf({ group, groupConcurrency }: Job): number {
-    if (groupConcurrency === 0) return 0;
+    // A further row would also change the point at which a bounded move ends.
+    if (groupConcurrency === 0 || !this.context.rules().groupLimits) return groupConcurrency;
     const load = (): Group => new Group(this.row('group', group));
     return this.#groups.getOrInsertComputed(group, load).limit || groupConcurrency;
   }

@@ -274,7 +274,7 @@ function provisionalLife(
   { clusterId }: ServerConfig,
   bumpRevision: RevisionBump,
 ): string {
-  // A raise by the leader brings this level. Builds that write the same rows get the same life.
+  // A raise by the leader brings this level.
   const level = typeof bumpRevision === 'number' ? [] : [FIRST_LEVEL_OF.revisionGaps];
   const facts = [index, term, revision, stateHash, clusterId, bumpRevision, ...level];
   return createHash('sha256').update(facts.join(' ')).digest('hex').slice(0, 32);
