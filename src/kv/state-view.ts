@@ -9,7 +9,13 @@ import {
   rootOfOwnerKey,
   type User,
 } from '../api/index.ts';
-import { EMPTY_BYTES, type OrderedStore, type StoreEntry, type ValueRest } from '../lib/index.ts';
+import {
+  EMPTY_BYTES,
+  type OrderedStore,
+  type StoreEntry,
+  type ValueRest,
+  type Work,
+} from '../lib/index.ts';
 import {
   type NamePrefix,
   nameKey,
@@ -35,6 +41,7 @@ import {
   type ChangeId,
   changeIdOf,
   changeKey,
+  compareChangeIds,
   isChunked,
   type KeyState,
   leaseKey,
@@ -54,6 +61,8 @@ import {
   ROLE_PREFIX,
   USER_PREFIX,
 } from './tables.ts';
+
+const STEP_ROWS = 256;
 
 /** A key and its last change. A deleted key has neither a create revision nor a lease. */
 export interface ListedKey {
@@ -118,14 +127,21 @@ export class StateView {
     return root === null ? 0 : bytesOfDeleted(this.#rows, root, revision);
   }
 
-  /** The changes starting at `from`, ascending. For `inPieces` and `rest`, see `RangeSpan`. */
+  /**
+   * The changes starting at `from`, ascending. For `inPieces` and `rest`, see `RangeSpan`. A value
+   * may be empty if `needsValue` returns false.
+   */
   *history(
     from: ChangeId,
-    { inPieces = false } = {},
+    { inPieces = false, needsValue = (_id: ChangeId, _key: Uint8Array): boolean => true } = {},
   ): Generator<{ readonly id: ChangeId; readonly change: Change; readonly rest?: ValueRest }> {
     const span = { from: changeKey(from), to: null, inPieces };
     for (const { key, value, rest } of this.#rows.range('history', span)) {
-      const entry = { id: changeIdOf(key), change: this.#whole(readChange(value)) };
+      const [id, stored] = [changeIdOf(key), readChange(value)];
+      const change = needsValue(id, stored.key)
+        ? this.#whole(stored)
+        : withValue(stored, EMPTY_BYTES);
+      const entry = { id, change };
       yield rest === undefined ? entry : { ...entry, rest };
     }
   }
@@ -136,6 +152,27 @@ export class StateView {
     for (const row of this.#rows.range('history', span)) {
       yield { id: changeIdOf(row.key), change: this.#start(row) };
     }
+  }
+
+  /** The size of all old versions that share chunks, if each were stored whole. */
+  *sharedBytes(): Work<number> {
+    const [chunk] = this.#rows.range('chunks', { from: EMPTY_BYTES, to: null, isSkimmed: true });
+    let bytes = 0;
+    for (let next = chunk ? { revision: 0, sub: 0 } : null; next !== null; yield) {
+      const changes = this.starts(next).take(STEP_ROWS);
+      next = null;
+      for (const { id, change } of changes) {
+        next = { revision: id.revision, sub: id.sub + 1 };
+        if (change.isChunked && !this.isLast(id, change.key)) bytes += change.rest?.bytes ?? 0;
+      }
+    }
+    return bytes;
+  }
+
+  /** True if this change of the key is its newest one. */
+  isLast(id: ChangeId, key: Uint8Array): boolean {
+    const last = this.lastChangeOf(key);
+    return last !== null && compareChangeIds(last, id) === 0;
   }
 
   /** Like `changeOf`, but it reads only the start of a very large value. Use the rest at once. */

@@ -56,32 +56,52 @@ export interface DatabaseState {
 const BATCH_ROWS = 256;
 /** Bytes per batch. A single row may exceed it. */
 const BATCH_BYTES = 64 * 1024;
+/**
+ * etcd stores each version of an appended value whole, so no quota bounds its file. Above this size
+ * of such old versions, the file has only the present keys, as after a compaction.
+ */
+const SHARED_BYTES_MAX = 2 ** 30;
 const CLUSTER_VERSION = '3.4.0';
 
 /** leasepb.Lease */
 const LEASE = new MessageType('Lease', { ID: id(1), TTL: int(2), RemainingTTL: int(3) });
 
-/** All buckets, in the order of their names. */
+/** All buckets, in the order of their names. Read them in that order. */
 export function databaseBuckets(state: DatabaseState): readonly DatabaseBucket[] {
   const { rows, index, members } = state;
-  const { span } = rows;
+  let { span } = rows;
+  function* keys(): Generator<readonly DatabaseRow[]> {
+    const measuring = rows.sharedBytes();
+    let step = measuring.next();
+    for (; step.done !== true; step = measuring.next()) yield [];
+    const hasHistory = step.value <= SHARED_BYTES_MAX;
+    if (!hasHistory) span = { ...span, compactRevision: span.revision, compacting: false };
+    yield* keyBatches(state, span, hasHistory ? () => true : (id, key) => rows.isLast(id, key));
+  }
+  function* meta(): Generator<readonly DatabaseRow[]> {
+    yield metaRows(index, span);
+  }
   const buckets: readonly (readonly [string, Iterable<readonly DatabaseRow[]>])[] = [
     ['alarm', [rows.alarms().map(alarmRow).sort(byKey)]],
     ['auth', [authRows(rows)]],
     ['authRoles', roleBatches(rows)],
     ['authUsers', userBatches(rows)],
     ['cluster', [[row('clusterVersion', utf8Bytes(CLUSTER_VERSION))]]],
-    ['key', keyBatches(state, span)],
+    ['key', keys()],
     ['lease', leaseBatches(rows)],
     ['members', [members.map(memberRow).sort(byKey)]],
     ['members_removed', []],
-    ['meta', [metaRows(index, span)]],
+    ['meta', meta()],
   ];
   return buckets.map(([name, batches]) => ({ name: utf8Bytes(name), batches }));
 }
 
 /** Skipped rows also count towards the size of a batch. */
-function* keyBatches(state: DatabaseState, span: HistorySpan): Generator<readonly DatabaseRow[]> {
+function* keyBatches(
+  state: DatabaseState,
+  span: HistorySpan,
+  isKept: (id: ChangeId, key: Uint8Array) => boolean,
+): Generator<readonly DatabaseRow[]> {
   const { rows, carried = [] } = state;
   let next: ChangeId | null = { revision: 0, sub: 0 };
   while (next !== null) {
@@ -92,13 +112,14 @@ function* keyBatches(state: DatabaseState, span: HistorySpan): Generator<readonl
       *history(start) {
         let looked = 0;
         let bytes = 0;
-        for (const entry of rows.history(start, { inPieces: true })) {
+        for (const entry of rows.history(start, { inPieces: true, needsValue: isKept })) {
           if (looked === BATCH_ROWS || bytes >= BATCH_BYTES) {
             next = entry.id;
             return;
           }
           looked++;
           bytes += entry.change.key.length + (entry.change.after?.value.length ?? 0);
+          if (!isKept(entry.id, entry.change.key)) continue;
           // The first piece of a large value fills the batch, so the rows stay in order.
           if (entry.rest === undefined) yield entry;
           else large.push({ ...entry, rest: entry.rest });

@@ -1,13 +1,20 @@
 import type { Alarm, AuthState, KeyRange, Role, User } from '../../api/index.ts';
-import type { ValueRest } from '../../lib/index.ts';
+import type { ValueRest, Work } from '../../lib/index.ts';
 
 /* Read-only access to the state that etcd also stores as rows. Bytes are views of our rows. */
 
 /** Reads a member's store or a view of it. Throws DecodeError on malformed rows. */
 export interface StateRows {
   readonly span: HistorySpan;
-  /** Changes starting at `from`, ascending. */
-  history(from: ChangeId, options?: { inPieces: boolean }): Iterable<HistoryEntry>;
+  /** Changes starting at `from`, ascending. A value may be empty unless it is needed. */
+  history(
+    from: ChangeId,
+    options?: { inPieces: boolean; needsValue: (id: ChangeId, key: Uint8Array) => boolean },
+  ): Iterable<HistoryEntry>;
+  /** The size of the old versions that share their bytes here, and not in etcd. */
+  sharedBytes(): Work<number>;
+  /** True if this change of the key is its newest one. */
+  isLast(id: ChangeId, key: Uint8Array): boolean;
   /** A change; null when it is compacted. */
   changeOf(id: ChangeId): Change | null;
   /** The value that a change in the history wrote. With `isBrief`, the next read may change it. */
