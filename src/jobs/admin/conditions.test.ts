@@ -86,7 +86,8 @@ test('a clear removes a delayed job together with its successor', async () => {
 
 test('a clear removes the jobs of a line that the end of its first job would let in', async () => {
   const { jobs } = await queueScene(newClerk());
-  for (const groupConcurrency of [1, 1, 5]) await jobs.add(1, { group: 'g', groupConcurrency });
+  const wide = { groupConcurrency: 5 };
+  for (const limit of [wide, {}, wide]) await jobs.add(1, { group: 'g', ...limit });
   expect([await jobs.clear('waiting'), (await jobs.counts()).ready]).toEqual([2, 2]);
 });
 

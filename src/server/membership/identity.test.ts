@@ -42,7 +42,8 @@ test("an empty member ignores another cluster's list at a caller's address", asy
   const ask = (clusterId: bigint) =>
     askCallerPorts(parts, { clusterId, info } as unknown as Caller);
   const { clusterId } = members.server('m1').status();
-  expect(await ask(clusterId)).toMatchObject({ clusterId });
+  // A question has a time limit, and a member asks again.
+  await expect.poll(() => ask(clusterId)).toMatchObject({ clusterId });
   expect(await ask(7n)).toBeNull();
 });
 
