@@ -105,3 +105,14 @@ test.each(['this', 'the previous'])("an operator's removal with %s release stays
     expect(await limit(scene, 5_000)).toBeUndefined();
   }),
 );
+
+test("an operator's limit returns after a canary, and not the option that it had replaced", () =>
+  withQueue(async (scene) => {
+    await start(scene, { globalConcurrency: 50 });
+    await changeSettings(new Access(scene.clerk, KEYS), { globalConcurrency: 2 });
+    expect(await limit(scene)).toBe(2);
+    const withdraw = await start(scene, { globalConcurrency: 10 });
+    expect(await limit(scene)).toBe(10);
+    await withdraw();
+    expect(await limit(scene, 5_000)).toBe(2);
+  }));

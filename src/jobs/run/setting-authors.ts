@@ -15,8 +15,9 @@ import { SETTING_NAMES, type SettingName } from '../records/settings.ts';
  * value comes from a worker that started earlier, or if no living worker asks for that value. So a
  * withdrawn canary leaves nothing behind, and the newest worker of a deployment wins.
  *
- * An operator's change stays. So does a value without an author, unless a worker that may have
- * stored it starts afterwards: a worker of the previous release names neither authors nor options.
+ * An operator's change replaces the worker's option, so it also returns after a canary. A value
+ * without an author stays, unless a worker that may have stored it starts afterwards: a worker of
+ * the previous release names neither authors nor options.
  */
 
 interface Stored {
@@ -33,12 +34,13 @@ function jsonOf(value: unknown): string {
 /** The knowledge of one call of `work`. It outlasts the worker's lease. */
 export class SettingAuthors {
   readonly #keys: Keys;
-  readonly #own: SettingsChanges;
+  /** Its options, unless an operator has replaced them since its start. */
+  readonly #own: Partial<Record<SettingName, unknown>>;
   readonly #stored = new Map<SettingName, Stored>();
 
   constructor(keys: Keys, own: SettingsChanges) {
     this.#keys = keys;
-    this.#own = own;
+    this.#own = { ...own };
   }
 
   /** Call it for each new version of the settings' key. */
@@ -47,6 +49,8 @@ export class SettingAuthors {
     const [settings, authors] = [settingsOf(this.#keys, entry), authorsOf(this.#keys, entry)];
     for (const name of SETTING_NAMES) {
       const [json, known] = [jsonOf(settings[name]), this.#stored.get(name)];
+      if (authors[name] === 'operator' && this.#own[name] !== undefined)
+        this.#own[name] = settings[name] ?? null;
       if (known?.json === json) known.author = authors[name] ?? known.author;
       else this.#stored.set(name, { json, revision: entry.modRevision, author: authors[name] });
     }
