@@ -55,7 +55,7 @@ test.each([
   [{ usedBytes: 0, limitBytes: 1e6 }, 15_000],
   [{ usedBytes: 842_000, limitBytes: 1e6 }, 1_000],
 ])('one read of the usage pays for a bounded size: %j', async (usage, creditBytes) => {
-  using read = vi.spyOn(internal, 'usagesOf').mockResolvedValue([usage]);
+  using read = vi.spyOn(internal, 'usagesOf').mockResolvedValue([{ ...usage, dropsJobs: true }]);
   const [gate, wait] = [new Gate(contextWith(), keys), { signal, onRefused: async () => false }];
   await gate.readUsage();
   await gate.admit(asked('child', creditBytes), wait);
@@ -143,7 +143,7 @@ test('writes that have passed without room slow a worker only until room is back
   const room = new WorkerRoom({ ...contextWith(), clerk: newClerk() });
   room.noteExcess(keys, 30_000);
   const isShortAt = async (usedBytes: number): Promise<boolean> => {
-    read.mockResolvedValue([{ usedBytes, limitBytes: 1e6 }]);
+    read.mockResolvedValue([{ usedBytes, limitBytes: 1e6, dropsJobs: true }]);
     return await room.planTake(1).then(() => room.isShort);
   };
   expect([await isShortAt(840_000), await isShortAt(780_000)]).toEqual([true, false]);

@@ -37,13 +37,12 @@ test("a note of the members counts only beside its own cluster's and member's lo
 test("an empty member ignores another cluster's list at a caller's address", async () => {
   const members = await founder();
   const io = { network: systemNetwork, clock: systemClock, log: silentLog };
-  const parts = { secured: { peer: null }, io } as StartParts;
+  const parts = { config: {}, secured: { peer: null }, io } as StartParts;
   const info = { name: 'm1', clientUrls: [], peerUrls: [members.peerUrl('m1')] };
   const ask = (clusterId: bigint) =>
     askCallerPorts(parts, { clusterId, info } as unknown as Caller);
   const { clusterId } = members.server('m1').status();
-  // A question has a time limit, and a member asks again.
-  await expect.poll(() => ask(clusterId)).toMatchObject({ clusterId });
+  expect(await ask(clusterId)).toMatchObject({ clusterId });
   expect(await ask(7n)).toBeNull();
 });
 
