@@ -79,3 +79,19 @@ test('a file that lacks its pages is damaged', async () => {
     await expect(openPageTree({ path: copy, root })).rejects.toMatchObject({ code: 'CORRUPT' });
   });
 });
+
+test('a row stays valid however many further pages are read', async () => {
+  await withEngine(async (engine) => {
+    const rows = Array.from({ length: 1_000 }, (_, at) => ({
+      table: 'plain',
+      key: Uint8Array.of(at >> 8, at),
+      value: new Uint8Array(10_000).fill(at),
+    }));
+    await commit(engine, rows);
+    const image = engine.image() as EngineImage;
+    const tree = await openPageTree(image.tree);
+    expect(shown(tree.range('plain', { from: EMPTY_BYTES, to: null }))).toEqual(shown(rows));
+    await tree.close();
+    image.close();
+  });
+});

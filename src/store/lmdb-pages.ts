@@ -36,22 +36,17 @@ interface Chunk {
   readonly bytes: Uint8Array;
   /** Bytes of the chunk that exist in the file. */
   readonly length: number;
-  /** False once its buffer has been reused for another chunk. */
-  isKept: boolean;
 }
 
 /** A page, and which of its nodes comes next. */
 interface PageCursor {
-  readonly number: number;
-  page: Uint8Array;
-  chunk: Chunk;
+  readonly page: Uint8Array;
   at: number;
 }
 
 /**
- * Results stay valid until `CHUNKS_MAX` more chunks have been read. Buffers are reused, because
- * allocating costs more than reading. All methods throw RangeError or StoreError if the file is
- * damaged.
+ * Results are views of chunks, so no chunk's buffer is ever reused. All methods throw RangeError or
+ * StoreError if the file is damaged.
  */
 export class PageTreeView implements RawView {
   readonly #path: string;
@@ -81,8 +76,6 @@ export class PageTreeView implements RawView {
     const places: PageCursor[] = [];
     this.#descend(places, this.#root, from);
     for (let place = places.at(-1); place !== undefined; place = places.at(-1)) {
-      // This page's buffer may have been reused while other pages were read.
-      if (!place.chunk.isKept) Object.assign(place, this.#page(place.number));
       const { page, at } = place;
       if (at === nodesOf(page)) {
         places.pop();
@@ -105,8 +98,7 @@ export class PageTreeView implements RawView {
     if (this.#root === null) return;
     const places: PageCursor[] = [];
     this.#descend(places, this.#root, key);
-    // Reading the values may reuse the page's buffer.
-    const page = Uint8Array.from((places.at(-1) as PageCursor).page);
+    const { page } = places.at(-1) as PageCursor;
     for (let at = 0; at < nodesOf(page); at++) {
       const node = nodeAt(page, at);
       yield { key: keyOf(page, node), value: this.#valueOf(page, node) };
@@ -129,14 +121,13 @@ export class PageTreeView implements RawView {
   #descend(places: PageCursor[], root: number, from: Uint8Array | null): void {
     for (let number = root; ;) {
       if (places.length === DEPTH_MAX) throw corruptState('its tree has a cycle', this.#path);
-      const found = this.#page(number);
-      const { page } = found;
+      const page = this.#page(number);
       const at = from === null ? 0 : placeOf(page, from);
       if (!isBranch(page)) {
-        places.push({ number, ...found, at });
+        places.push({ page, at });
         return;
       }
-      places.push({ number, ...found, at: at + 1 });
+      places.push({ page, at: at + 1 });
       number = childOf(page, nodeAt(page, at));
     }
   }
@@ -163,28 +154,21 @@ export class PageTreeView implements RawView {
     return chunk.bytes.subarray(start, start + length);
   }
 
-  #page(number: number): Pick<PageCursor, 'page' | 'chunk'> {
+  #page(number: number): Uint8Array {
     const offset = number * PAGE_BYTES;
     const chunkNumber = Math.floor(offset / CHUNK_BYTES);
     const chunk = this.#chunks.get(chunkNumber) ?? this.#readChunk(chunkNumber);
     const start = offset - chunkNumber * CHUNK_BYTES;
     this.#expect(start + PAGE_BYTES, chunk.length);
-    return { page: chunk.bytes.subarray(start, start + PAGE_BYTES), chunk };
+    return chunk.bytes.subarray(start, start + PAGE_BYTES);
   }
 
   #readChunk(number: number): Chunk {
-    let bytes: Uint8Array | undefined;
-    if (this.#chunks.size === CHUNKS_MAX) {
-      for (const [oldest, chunk] of this.#chunks) {
-        this.#chunks.delete(oldest);
-        chunk.isKept = false;
-        bytes = chunk.bytes;
-        break;
-      }
-    }
-    bytes ??= new Uint8Array(CHUNK_BYTES);
+    const [oldest = number] = this.#chunks.keys();
+    if (this.#chunks.size === CHUNKS_MAX) this.#chunks.delete(oldest);
+    const bytes = new Uint8Array(CHUNK_BYTES);
     const length = this.#fill(bytes, number * CHUNK_BYTES);
-    const chunk = { bytes, length, isKept: true };
+    const chunk = { bytes, length };
     this.#chunks.set(number, chunk);
     return chunk;
   }
