@@ -47,6 +47,7 @@ import {
   movesOn,
   RETRIES_MAX,
   requeue,
+  retime,
   unmark,
   withoutWaits,
 } from '../records/writes.ts';
@@ -188,16 +189,15 @@ function mayHaveLost(sleep: { atMs: number; createRevision: number }, rows: JobR
 }
 
 function delayUntil(place: Located, dueMs: number): Move {
-  const { awaits, losses, state } = place.record;
+  const { awaits, state } = place.record;
   const job: StoredJob = {
     ...place.job,
     dueMs,
+    deferredMs: place.job.isDeferred && dueMs,
     delayMsMax: place.job.deduplication === undefined ? undefined : null,
     ...(state === 'ready' && { waitsFor: undefined }),
   };
-  // A new body would erase the loss of a worker, which the next run must count.
-  const kept = { status: EMPTY_BYTES, ...(losses > 0 && { body: EMPTY_BYTES }) };
-  return fenced(place, requeue({ ...place, job }, { dueMs, awaits, ...kept }));
+  return fenced(place, retime({ ...place, job }, { dueMs, awaits }));
 }
 
 /** An idle run has its times in memory. So its job becomes ready, and the next run reads them. */

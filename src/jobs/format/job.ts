@@ -52,8 +52,11 @@ export function idOf({ id }: Pick<JobRecord, 'id'>): string {
 export function locate(keys: Keys, record: JobRecord): Located {
   const id = idOf(record);
   const isValid = ({ attempts }: JobBody): boolean => Number.isSafeInteger(attempts);
+  const body: JobBody =
+    record.body.length === 0 ? NEW_BODY : decode(keys, rowFor(keys, id, record.body), isValid);
   const job: StoredJob = {
-    ...(record.body.length === 0 ? NEW_BODY : decode(keys, rowFor(keys, id, record.body), isValid)),
+    ...body,
+    ...(body.losses !== undefined && { losses: undefined }),
     id,
     group: textIn(record.group) || null,
     groupConcurrency: record.groupConcurrency || undefined,
@@ -64,7 +67,8 @@ export function locate(keys: Keys, record: JobRecord): Located {
     keepHistory: record.keepHistory === 'unset' ? undefined : record.keepHistory === 'yes',
     json: textIn(record.data) || undefined,
   };
-  return { keys, job, order: textIn(record.key), revision: record.revision, record };
+  const whole = body.losses ? { ...record, losses: record.losses + body.losses } : record;
+  return { keys, job, order: textIn(record.key), revision: record.revision, record: whole };
 }
 
 export function isFailed(place: Located): place is Located<StoredFailure> {

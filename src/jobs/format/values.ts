@@ -26,6 +26,10 @@ export interface JobBody {
   readonly dueMs?: number | undefined;
   /** If it equals `dueMs`, a process has made the job ready, whatever the clocks of others say. */
   readonly wokenMs?: number | undefined;
+  /** A worker has woken the parked job at this due time. A wait with that time is over. */
+  readonly passedMs?: number | undefined;
+  /** The lost workers that storing this body has erased from the record. `locate` puts them back. */
+  readonly losses?: number | undefined;
   /** That of a delayed add with `deduplication`; null for no limit. 0.10.0 stored none. */
   readonly delayMsMax?: number | null | undefined;
   /** The last failure. */
@@ -256,8 +260,8 @@ interface StoredWorker {
   /** The names of its handlers. Without them, it may know any name. */
   readonly names?: readonly string[] | undefined;
   readonly failureQueue?: string | undefined;
-  /** It wakes jobs by its own clock, and later workers may rely on that. */
-  readonly wakes?: true | undefined;
+  /** It wakes jobs by its own clock. False if later workers must not rely on that clock. */
+  readonly wakes?: boolean | undefined;
   /** Its own options. Without this field, it may have any. */
   readonly settings?: SettingsChanges;
 }

@@ -27,15 +27,20 @@ export function unparked(dueMs: number): number {
 }
 
 /** The due time of a job or a wait. If any process has woken it, that time has come here too. */
-export function dueHere({ dueMs = 0, wokenMs }: Pick<StoredJob, 'dueMs' | 'wokenMs'>): number {
-  return wokenMs === dueMs ? Math.min(dueMs, Date.now()) : dueMs;
+export function dueHere(
+  { dueMs = 0, wokenMs }: Pick<StoredJob, 'dueMs' | 'wokenMs'>,
+  { passedMs }: Pick<StoredJob, 'passedMs'> = {},
+): number {
+  return dueMs === wokenMs || dueMs === passedMs ? Math.min(dueMs, Date.now()) : dueMs;
 }
 
 /** The wall time before which a ready job must not start; 0 if the leader's word must do. */
 export function startMsOf(job: StoredJob): number {
   const dueMs = dueHere(job);
-  // Only an event ends a wait without a time. The worker that defers a job has found it due.
-  if (dueMs >= PARKED_MS || job.isDeferred) return 0;
+  // Only an event ends a wait without a time.
+  if (dueMs >= PARKED_MS) return 0;
+  // The worker that defers a job has found it due. Only `reschedule` makes both times equal.
+  if (job.isDeferred) return job.deferredMs === job.dueMs ? dueMs : 0;
   if (runsOf(job) > 0) return dueMs;
   // The state machine applies `delayMsMax` to a replaced job, but not to its body.
   if (job.delayMsMax === undefined) return job.deduplication === undefined ? dueMs : 0;

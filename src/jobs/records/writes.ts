@@ -7,7 +7,7 @@ import {
 } from '../../api/index.ts';
 import type { Condition, Step, TxnOutcome } from '../../client/index.ts';
 import { jobCondition, queueResultOf, queueStep } from '../../client/internal.ts';
-import { utf8Bytes } from '../../lib/index.ts';
+import { EMPTY_BYTES, utf8Bytes } from '../../lib/index.ts';
 import {
   bodyOf,
   type JobBody,
@@ -92,6 +92,12 @@ export function requeue(
     ...how,
     dueMs,
   };
+}
+
+/** `requeue` for a change of times. The status stays, and the next run still counts a lost worker. */
+export function retime(place: Located, how: Partial<RequeueJob> = {}): RequeueJob {
+  const job = { ...place.job, losses: place.record.losses || undefined };
+  return requeue({ ...place, job }, { status: EMPTY_BYTES, ...how });
 }
 
 /** Returns a taken job whose handler was not called. It stays as it is. */

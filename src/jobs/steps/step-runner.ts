@@ -393,7 +393,7 @@ export class StepRunner {
     }
     for (; row === null; row = store.row('steps', name)) {
       const paused = store.row('retries', name);
-      const dueMs = paused?.dueMs === undefined ? undefined : dueHere(paused);
+      const dueMs = paused?.dueMs === undefined ? undefined : dueHere(paused, this.#call.taken.job);
       if (dueMs !== undefined) {
         await this.#idle(request, 'backoff', dueMs);
         admission.noteBackoff(dueMs);
@@ -465,7 +465,7 @@ export class StepRunner {
       store.hasProgress = true;
     }
     if (row.isOver !== true) {
-      await this.#idle(request, kind, dueHere(row));
+      await this.#idle(request, kind, dueHere(row, this.#call.taken.job));
       await this.#goOn(request, 'work');
       const { value: data, isTimeout } = (kind === 'waitFor' && waits.events.get(name)) || {};
       // Null means only the timeout.

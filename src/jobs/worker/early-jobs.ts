@@ -1,8 +1,9 @@
 import { sleepOrThrow } from '../../io/index.ts';
 import { type Located, locate } from '../format/index.ts';
 import { AGREEMENT_MS, isEarly, parked, startMsOf } from '../records/due-times.ts';
-import { movesOn, packed, requeue, SHARED_JOBS_MAX } from '../records/writes.ts';
-import { accessOf, type WorkerContext, write } from '../run/context.ts';
+import { retime, SHARED_JOBS_MAX } from '../records/writes.ts';
+import { accessOf, type WorkerContext } from '../run/context.ts';
+import { requeueAll } from './parked-jobs.ts';
 
 /** A search for early jobs begins with so many, because most ready jobs may be on time. */
 const FIRST_PAGE = 4;
@@ -25,16 +26,11 @@ export class EarlyJobs {
 
   /** That counts neither a run nor an attempt, costs no `rate`, and leaves a job replaceable. */
   async park(places: readonly Located[]): Promise<void> {
-    const context = this.#context;
-    const shares = places.map((place) => {
+    const moves = places.map((place) => {
       const job = { ...place.job, isAlone: undefined };
-      const move = requeue({ ...place, job }, { dueMs: parked(startMsOf(job)), isUnused: true });
-      return { move, characters: move.body.length + move.status.length };
+      return retime({ ...place, job }, { dueMs: parked(startMsOf(job)), isUnused: true });
     });
-    for (const command of packed(shares)) {
-      const moves = command.map(({ move }) => move);
-      await write(context, { success: [movesOn(context.keys, moves)] });
-    }
+    await requeueAll(this.#context, moves);
   }
 
   /** A wrong date wakes all delayed jobs. Taking them one by one would hold up the other jobs. */

@@ -1,13 +1,14 @@
-import { type JobRecord, MOVES } from '../../api/index.ts';
+import { MOVES } from '../../api/index.ts';
 import { eitherOf, queueResultOf, untilChange } from '../../client/internal.ts';
 import { sleep, sleepOrThrow, sleepUntil } from '../../io/index.ts';
 import { firstOf } from '../../lib/index.ts';
-import { encode, storedWorkerOf } from '../format/index.ts';
+import { encode, type Located, storedWorkerOf } from '../format/index.ts';
 import { readStep } from '../records/access.ts';
 import { AGREEMENT_MS, isParked, PARKED_MS, parked, unparked } from '../records/due-times.ts';
 import { DEFERRAL_PAUSE } from '../records/wait-reason.ts';
-import { movesOn, SHARED_JOBS_MAX } from '../records/writes.ts';
+import { movesOn, retime, SHARED_JOBS_MAX } from '../records/writes.ts';
 import { accessOf, type WorkerContext, write } from '../run/context.ts';
+import { requeueAll } from './parked-jobs.ts';
 import { type Assignment, MAINTENANCE_MS_PER_READ } from './roles.ts';
 
 /*
@@ -38,8 +39,8 @@ export class OverdueJobs {
   /** True while the other workers leave the waking to this one. */
   #isAlone = false;
   /**
-   * A worker whose clock is behind ours parks the jobs again that we have woken. So those that were
-   * due before the wall time `beforeMs` stay parked until the monotonic time `untilMs`.
+   * A worker whose clock is behind ours may park a job with a new time that has passed for us. So
+   * jobs that were due before the wall time `beforeMs` stay parked until the monotonic `untilMs`.
    */
   #passed: { readonly beforeMs: number; readonly untilMs: number } | null = null;
 
@@ -58,7 +59,7 @@ export class OverdueJobs {
     if (stored?.wakes !== true) return;
     await write(context, {
       compares: [{ key: put, is: 'greater', version: 0 }],
-      success: [{ put, value: encode({ ...stored, wakes: undefined }), lease: context.lease }],
+      success: [{ put, value: encode({ ...stored, wakes: false }), lease: context.lease }],
     });
   }
 
@@ -115,21 +116,22 @@ export class OverdueJobs {
 
   async #wakeParked(wallMs: number, signal: AbortSignal): Promise<void> {
     const context = this.#context;
-    const isDue = ({ dueMs }: JobRecord): boolean => isParked(dueMs) && unparked(dueMs) <= wallMs;
-    const query = { ...this.#parkedQuery, limit: SHARED_JOBS_MAX };
-    let count = 0;
+    const isDue = ({ record: { dueMs } }: Located): boolean =>
+      isParked(dueMs) && unparked(dueMs) <= wallMs;
+    const query = { ...this.#parkedQuery, isBrief: false, limit: SHARED_JOBS_MAX };
+    let deferred = 0;
     for await (const { places } of accessOf(context, signal).pages(query)) {
-      const due = places.map(({ record }) => record).filter(isDue);
-      const moves = due.map(({ id, revision, priority }) => ({
-        ...MOVES.requeue,
-        ...{ id, revision, priority },
-      }));
-      if (moves.length > 0) await write(context, { success: [movesOn(context.keys, moves)] });
-      count += due.length;
+      const due = places.filter(isDue);
+      const moves = due.map((place) =>
+        retime({ ...place, job: { ...place.job, passedMs: unparked(place.record.dueMs) } }),
+      );
+      await requeueAll(context, moves);
+      // Only these can come back at once without any progress.
+      deferred += due.filter(({ job }) => job.isDeferred).length;
       if (due.length < places.length) break;
     }
     const { firstMs, maxMs } = DEFERRAL_PAUSE;
-    const pauseMs = Math.min(firstMs + count * MAINTENANCE_MS_PER_READ, maxMs);
+    const pauseMs = Math.min(firstMs + deferred * MAINTENANCE_MS_PER_READ, maxMs);
     const untilMs = this.#passed?.untilMs ?? context.clock.nowMs() + pauseMs;
     this.#passed = { beforeMs: wallMs + 1, untilMs };
   }

@@ -34,6 +34,7 @@ import { recordLongRuns } from './long-runs.ts';
 import { LostRuns } from './lost-runs.ts';
 import { warnIfUnreachable } from './outage-warning.ts';
 import { OverdueJobs } from './overdue-jobs.ts';
+import { unparkIfLast } from './parked-jobs.ts';
 import { mayBePoison, runAlone } from './poison-jobs.ts';
 import { JobBuffer, mustBeAccepted, prefetchOf } from './prefetch.ts';
 import { RecentSuspensions, recheckJobs } from './recent-suspensions.ts';
@@ -504,6 +505,9 @@ export class Worker {
       Array.from(this.#runs.keys(), ({ counted }) => counted),
       ({ isUnused = false }) => `${isUnused}`,
     );
+    const giveUp = (error: unknown): void => {
+      if (!(error instanceof KvError || late.signal.aborted)) throw error;
+    };
     try {
       await Promise.all([
         ...begun.map((ended) => write(context, putBack(ended, ended.job))),
@@ -518,10 +522,11 @@ export class Worker {
           places.filter(({ record }) => record.lease === lease),
         );
     } catch (error) {
-      if (!(error instanceof KvError || late.signal.aborted)) throw error;
+      giveUp(error);
     } finally {
       // The same limit holds for the revoke, so that an outage delays a stop only once.
       await this.#key.abandon(withoutTimeout(late.signal));
+      if (this.#failure === null) await unparkIfLast(context).catch(giveUp);
       timer?.cancel();
       forget();
       unwatch?.();

@@ -6,9 +6,9 @@ import { type JobHandler, type Queue, queue, type WorkOptions } from '../../reci
 import { withCalmScene } from '../../sim/app/calm.ts';
 import { Machine } from '../../sim/app/machine.ts';
 import { calmPlan } from '../../sim/app/plan.ts';
-import { fieldsOfJob, Keys, type StoredJob } from '../format/index.ts';
+import { encode, fieldsOfJob, Keys, type StoredJob } from '../format/index.ts';
 import { Access } from '../records/access.ts';
-import { isParked } from '../records/due-times.ts';
+import { isParked, PARKED_MS } from '../records/due-times.ts';
 import { movesOn } from '../records/writes.ts';
 import { collectWarnings, down, HOUR_MS } from '../testing/job-scene.ts';
 
@@ -165,7 +165,7 @@ describe.each([
 
   test('a worker wakes jobs although two workers of the last release come before it', () =>
     withClocks(memberMs, async ({ clerk, jobs, work, seconds }) => {
-      for (const name of ['!1', '!2']) await clerk.put(KEYS.workers + name, '{"graceMs":0}');
+      for (const name of ['!1', '!2']) await clerk.put(KEYS.workers + name, encode({ graceMs: 0 }));
       work(seconds);
       await addStored(clerk, { dueMs: Date.now() + 4_000 });
       expect(await jobs.result('a')).toBe(end);
@@ -216,6 +216,7 @@ test('a job whose name no worker has causes no loop, and a new worker wakes it',
 test('an event after the timeout of a parked wait is late', () =>
   withClocks(YEAR_MS, async ({ clerk, jobs }) => {
     await jobs.add(1, { id: 'a' });
+    await clerk.put(`${KEYS.workers}frozen`, encode({ graceMs: 0, wakes: true }));
     const signal = AbortSignal.timeout(500);
     await jobs.work((_, { waitFor }) => waitFor('e', { timeoutMs: 1_000 }), { signal });
     expect(isParked((await new Access(clerk, KEYS).find('a'))?.record.dueMs ?? 0)).toBe(true);
@@ -267,14 +268,75 @@ test('a producer of the last release keeps its delayMsMax, which it does not sto
 
 test('a keeper whose clock is behind holds no job back, and causes no quick loop', () =>
   withClocks(0, async ({ clerk, jobs, work, elsewhere }) => {
-    work(({ id }) => wait(id === 'a' ? 0 : 4_000, 'right'));
+    work(() => wait(4_000));
     await jobs.add(1);
     await wait(100);
     void elsewhere(-HOUR_MS, (own) => own.work(() => 'behind'));
     await jobs.add(1, { id: 'a', delayMs: 100 });
-    expect(await jobs.result('a', { signal: AbortSignal.timeout(8_000) })).toBe('right');
+    expect(await jobs.result('a', { signal: AbortSignal.timeout(3_500) })).toBe('behind');
     expect((await clerk.range('x')).revision).toBeLessThan(40);
   }));
+
+test.each(['delay', 'sleep'])(
+  'a worker whose clock is behind stalls no backlog after a %s',
+  (kind) =>
+    withClocks(0, async ({ jobs, work, seconds, elsewhere }) => {
+      const handler: JobHandler = async (_, { sleep }) => {
+        if (kind === 'sleep') await sleep('s', 1_000);
+        await wait(200);
+      };
+      work(handler);
+      const delayMs = kind === 'delay' ? 1_000 : 0;
+      await Promise.all(
+        Array.from({ length: 20 }, (_, at) => jobs.add(1, { id: `${at}`, delayMs })),
+      );
+      await wait(800);
+      void elsewhere(-120_000, (own) => own.work(handler));
+      for (let at = 0; at < 20; at++) await jobs.result(`${at}`);
+      expect(seconds()).toBeLessThanOrEqual(5);
+    }),
+);
+
+test('the last worker that stops leaves no job parked, even if two stop together', () =>
+  withClocks(YEAR_MS, async ({ clerk, jobs, work, setMember }) => {
+    const recordOf = async () => (await new Access(clerk, KEYS).find('a'))?.record;
+    await clerk.put(`${KEYS.workers}old`, encode({ graceMs: 0 }));
+    const workFor = (ms: number) => jobs.work(down, { signal: AbortSignal.timeout(ms) });
+    const [first, ...last] = [500, 1_000, 1_000].map(workFor);
+    await jobs.add(1, { id: 'a', delayMs: 3_000 });
+    await wait(400);
+    setMember(0);
+    const before = await recordOf();
+    await first;
+    expect(await recordOf()).toEqual(before);
+    await Promise.all(last);
+    expect((await recordOf())?.dueMs).toBe(Number(before?.dueMs) - PARKED_MS);
+    work(() => 'ran');
+    expect(await jobs.result('a')).toBe('ran');
+  }));
+
+test('reschedule holds for a job whose worker has died, and that loss still counts', () =>
+  withClocks(YEAR_MS, async ({ clerk, jobs, work, seconds }) => {
+    await jobs.add(1, { id: 'a' });
+    const lease = await clerk.leases.grant({ ttlMs: 5_000 });
+    await clerk.txn({ success: [movesOn(KEYS, [{ ...MOVES.take, lease: lease.id, slots: 1 }])] });
+    await clerk.leases.revoke(lease.id);
+    await wait(100);
+    expect(await jobs.reschedule('a', 3_000)).toBe(true);
+    work(({ run }) => [run, seconds()]);
+    expect(await jobs.result('a')).toEqual([2, 3]);
+  }));
+
+test('reschedule holds for a job whose name no worker had', async () => {
+  await withClocks(YEAR_MS, async ({ jobs, seconds }) => {
+    await jobs.add(1, { id: 'a', name: 'mail' });
+    await jobs.work({ other() {} }, { signal: AbortSignal.timeout(200) });
+    expect(await jobs.reschedule('a', 3_000)).toBe(true);
+    void jobs.work({ mail: seconds });
+    expect(await jobs.result('a')).toBe(3);
+  });
+  expect(warnings()).toContain('no handler');
+});
 
 test('while the clocks agree, an idle worker sends nothing, and a delayed job no more writes', () =>
   withClocks(50, async ({ clerk, jobs, work, seconds }) => {

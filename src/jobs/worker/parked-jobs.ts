@@ -1,0 +1,41 @@
+import { MOVES, type RequeueJob } from '../../api/index.ts';
+import { ifReadable, storedWorkerOf } from '../format/index.ts';
+import { isParked, PARKED_MS, unparked } from '../records/due-times.ts';
+import { movesOn, packed, SHARED_JOBS_MAX } from '../records/writes.ts';
+import { accessOf, type WorkerContext, write } from '../run/context.ts';
+
+/* Moves of many parked jobs. See records/due-times.ts. */
+
+export async function requeueAll(
+  context: WorkerContext,
+  all: readonly RequeueJob[],
+): Promise<void> {
+  const shares = all.map((move) => ({ move, characters: move.body.length + move.status.length }));
+  for (const command of packed(shares)) {
+    const moves = command.map(({ move }) => move);
+    await write(context, { success: [movesOn(context.keys, moves)] });
+  }
+}
+
+/**
+ * Gives the parked jobs their true times back, unless a worker remains that can wake them. Call it
+ * after the worker's key is gone, so that two workers that stop do not rely on each other.
+ */
+export async function unparkIfLast(context: WorkerContext): Promise<void> {
+  const queue = accessOf(context);
+  const query = { list: 'delayed', fromMs: PARKED_MS } as const;
+  const [first] = (await queue.look({ ...query, limit: 1, isBrief: true })).jobs;
+  if (first === undefined || !isParked(first.dueMs)) return;
+  for await (const entry of queue.scan(context.keys.workers))
+    if (ifReadable(() => storedWorkerOf(context.keys, entry))?.wakes !== undefined) return;
+  for await (const { places } of queue.pages({ ...query, limit: SHARED_JOBS_MAX })) {
+    const moves = places
+      .filter(({ record }) => isParked(record.dueMs))
+      .map(({ record: { id, revision, priority, awaits, dueMs } }) => ({
+        ...MOVES.requeue,
+        ...{ id, revision, priority, awaits, dueMs: unparked(dueMs) },
+      }));
+    await requeueAll(context, moves);
+    if (moves.length < places.length) return;
+  }
+}
