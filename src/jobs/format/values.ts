@@ -28,7 +28,7 @@ export interface JobBody {
   readonly wokenMs?: number | undefined;
   /** A worker has woken the parked job at this due time. A wait with that time is over. */
   readonly passedMs?: number | undefined;
-  /** The lost workers that storing this body has erased from the record. `locate` puts them back. */
+  /** The lost workers that this body has erased from the record. `locate` puts them back. */
   readonly losses?: number | undefined;
   /** That of a delayed add with `deduplication`; null for no limit. 0.10.0 stored none. */
   readonly delayMsMax?: number | null | undefined;

@@ -94,7 +94,7 @@ export function requeue(
   };
 }
 
-/** `requeue` for a change of times. The status stays, and the next run still counts a lost worker. */
+/** `requeue` for a change of times. The status stays, and a lost worker still counts. */
 export function retime(place: Located, how: Partial<RequeueJob> = {}): RequeueJob {
   const job = { ...place.job, losses: place.record.losses || undefined };
   return requeue({ ...place, job }, { status: EMPTY_BYTES, ...how });
