@@ -15,6 +15,8 @@ import { idsOf, jobs, QueueScene, RIVAL, ROOT, WORKER } from '../testing/queue-s
 const COMMANDS = sampled(1_500);
 const SEEDS = seedsOr(sized({ quick: 1, wide: 3, exhaustive: 100 }));
 const EVERYTHING = prefixRange(text(''));
+/** Each move of upkeep counts as a thousand jobs, so a few of them exceed a transaction's limit. */
+const REFUSALS = /a key of another step|moves too many jobs/;
 
 function checkLists(q: QueueScene): void {
   const lists = JOB_LISTS.map((list) => q.readJobs({ list, limit: 1_000 }));
@@ -85,7 +87,7 @@ test.each(SEEDS)('random moves keep a queue consistent, and leave nothing (seed 
     const moves = Array.from({ length: 1 + prng.below(4) }, () => inputs.move());
     const steps = [jobs(...moves), inputs.read(text(ROOT)), jobs(inputs.move())];
     const answer = q.run(txn([], steps.slice(0, 1 + prng.below(3))));
-    if (answer.type === 'error') expect(answer.message).toContain('a key of another step');
+    if (answer.type === 'error') expect(answer.message).toMatch(REFUSALS);
     if (prng.chance(0.1)) q.pass(prng.below(2_000), prng.below(200));
     if (prng.chance(0.02)) {
       q.run({ type: 'leaseRevoke', lease: WORKER });
