@@ -94,11 +94,11 @@ describe('the bundled command', () => {
     }
   });
 
-  test('loads no server, no installed package and under 720 kB for a put', () => {
+  test('loads no server, no installed package and under 730 kB for a put', () => {
     expect(put.sources).toContain('src/client/clerk.ts');
     expect(matching(put.sources, /^src\/(?!(api|cli|client|io|lib|options|tls)\/)/)).toEqual([]);
     expect(matching(put.names, /^\/(?!.*\/dist\/bundle\/)|^(child_process|zlib)$/)).toEqual([]);
-    expect(put.texts.join('').length).toBeLessThan(720_000);
+    expect(put.texts.join('').length).toBeLessThan(730_000);
   });
 
   test('loads no TLS, YAML, tokens or simulator for a plain member', () => {

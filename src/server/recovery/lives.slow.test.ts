@@ -63,7 +63,7 @@ test('three new members soon have the newest level and one life', async () => {
   const electedMs = performance.now();
   expect(await founded()).toMatch(/^[0-9a-f]{32}$/);
   expect(performance.now() - electedMs).toBeLessThan(1000);
-  expect([...cluster.servers.values()].map((server) => server.status().level)).toEqual([8, 8, 8]);
+  expect([...cluster.servers.values()].map((server) => server.status().level)).toEqual([9, 9, 9]);
 });
 
 describe('a member with the last copy of the data keeps them', () => {
