@@ -52,7 +52,7 @@ test('a few commands make a safe cluster, users, roles and certificates', async 
       // The member may still be starting.
       const done = await eventually(command, 20_000, async () => {
         const result = await quorate(all);
-        return result.errors.includes('ECONNREFUSED') ? null : result;
+        return /ECONNREFUSED|takes no calls now/.test(result.errors) ? null : result;
       });
       expect(done, command).toMatchObject({ code: 0, errors: '' });
     }
