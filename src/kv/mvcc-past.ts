@@ -124,7 +124,7 @@ interface LatestKey {
   readonly state: KeyState;
 }
 
-/** What a key was at `revision`. */
+/** The state of a key at `revision`. */
 export function stateAt(rows: Rows, latest: LatestKey, revision: number): KeyState {
   if (!isAfter(latest.state, revision)) return latest.state;
   const search = searchState(rows, latest, revision, HEAD_START_LINKS);
